@@ -24,13 +24,13 @@ class Loss(NamedTuple):
 
 
 class RestoreWitness(Protocol):
-    """An observer that reads the data before and after the commands of a restore."""
+    """An observer that reads a store's data before and after it is restored from a backup."""
 
     def inspect_empty(self, nodes: Collection[str]) -> None:
-        """Read the nodes that have started empty, before the next command fills them."""
+        """Read the data of nodes that started with empty volumes, before a restore fills them."""
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """Read the restored data, before any service except `writer` uses it.
+        """Read the data restored from a backup, before any service except `writer` uses it.
 
         `file_count` is how many files the restore wrote to volumes of services that are not stores.
         """
@@ -41,7 +41,7 @@ class Drill(Examiner, Protocol):
 
     Methods raise InvalidTrial.
 
-    A command that names no service runs in the `leader`.
+    A backup or restore command that names no service runs in the node `leader`.
     """
 
     nodes: tuple[str, ...]
@@ -50,19 +50,28 @@ class Drill(Examiner, Protocol):
     """Whether `interrupt` kills a store. Otherwise, it kills the application."""
 
     def prepare(self) -> None:
-        """Find the folders of the data and the backups. May also raise FlipIdError."""
+        """Find the folders in which the stores keep their data and their backups.
+
+        Raises InvalidTrial and FlipIdError.
+        """
 
     def prepare_store(self) -> str:
-        """Make the stores behave like large ones. Return why that failed, or ""."""
+        """Make the stores behave as they would with much data, before a backup is tested.
+
+        Return why that failed, or "".
+        """
 
     def churn(self) -> str:
-        """Make the stores checkpoint or compact once. Return why that failed, if it did."""
+        """Make the stores checkpoint or compact their files once. Return an error, or ""."""
 
     def begin_backup(self, leader: str) -> Future[str]:
-        """Start the backup command. The future gives its error, or "" after a success."""
+        """Start the user's backup command, and return a future of its error message.
+
+        The message is "" after a success.
+        """
 
     def filling_disk(self) -> AbstractContextManager[Callable[[], bool]]:
-        """Keep the backup's disk almost full during a block.
+        """Keep the disk that receives a backup almost full during a `with` block.
 
         Yield a function that tells whether the backup has used up the remaining space.
         """
@@ -71,38 +80,47 @@ class Drill(Examiner, Protocol):
         """Count the old and the new files in the backup folder, or return None without one."""
 
     def describe_archive(self) -> str:
-        """Return what a node says is wrong with the archive of its log, or an empty string."""
+        """Return what a node says is wrong with the archiving of its write-ahead log, or ""."""
 
     def interrupt(self) -> None:
-        """Kill the stores at one instant. Without a store, kill all nodes."""
+        """Kill the stores at one instant, to interrupt a running backup.
+
+        If there is no store, kill all nodes.
+        """
 
     def end_interruption(self) -> None:
-        """Start the killed nodes again, and wait until all services work."""
+        """Start the nodes that were killed during a backup, and wait until all services work."""
 
     def halt(self) -> None:
-        """Kill all nodes at one instant."""
+        """Kill all nodes whose data is about to be erased, at one instant."""
 
     def lose_data(self, pattern: str) -> Loss:
-        """Give the halted nodes new containers and empty volumes. `pattern` matches their data."""
+        """Erase the data of the killed nodes, by giving them new containers and empty volumes.
+
+        `pattern` matches the values that they have stored.
+        """
 
     def restore(self, leader: str, witness: RestoreWitness) -> str:
-        """Run the restore commands, and start the nodes. Return a command's error, or ""."""
+        """Run the user's commands that restore a backup, and start the nodes.
+
+        Return a command's error, or "".
+        """
 
     def await_application(self) -> bool:
-        """Wait for the application, and return whether all services work in time."""
+        """Wait for the application after a restore. Return whether all services work in time."""
 
     def restart(self) -> None:
-        """Stop the stores and the services that use them, start them again, and wait for them."""
+        """Restart the stores and the services that use them after a restore, and wait for them."""
 
     def check_servers(self) -> list[Problem]:
-        """Run those healthchecks of the stores that passed before the backup."""
+        """Run the stores' healthchecks that passed before the backup, and return the problems."""
 
 
 class Backups:
-    """The backups of a target. This default has none, and refuses every drill."""
+    """The interface for testing a target's backups. This base class refuses every such test."""
 
     def drill(self, name: str, fault: str, *, keeps_old: bool, fills_disk: bool) -> Drill:
-        """Return the drill for one entry of `backups`.
+        """Return an object that tests the backup `name` of the description by restoring it.
 
         It changes nothing yet. Raises FlipIdError.
         """

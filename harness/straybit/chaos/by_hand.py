@@ -22,7 +22,7 @@ from straybit.chaos.site import Site
 
 
 class ManualFaults:
-    """The faults that a test applies by hand, recorded in the fault log.
+    """Applies and records the faults that a test starts directly, as with `cluster.kill`.
 
     Methods raise FlipIdError for an unknown service or group.
     """
@@ -35,7 +35,10 @@ class ManualFaults:
 
     @contextmanager
     def lasting(self, faults: Sequence[Fault]) -> Iterator[None]:
-        """Apply faults during the block. Raises InvalidTrial if one of them gets no receipt."""
+        """Apply faults for the duration of a `with` block.
+
+        Raises InvalidTrial if one of them gets no receipt.
+        """
         if all(fault.comes_last for fault in faults):  # a restart is over before the block
             nodes = [node for fault in faults for node in fault.services]
             self._restart(nodes)
@@ -63,8 +66,9 @@ class ManualFaults:
 
     @contextmanager
     def timed(self) -> Iterator[None]:
-        """Let restarts in the block return at once, because probes will tell when they are done.
+        """Keep restarts in a `with` block from waiting until their services are ready.
 
+        Probes will tell when they are.
         An engine checks a container's health only every few seconds.
         Waiting for that would add to the time of the recovery.
         """
@@ -76,14 +80,14 @@ class ManualFaults:
             self._is_timed = was_timed
 
     def _waits_for(self, members: Collection[object]) -> bool:
-        """Return whether starting these nodes waits until each is ready.
+        """Return whether to wait until each of these nodes is ready after starting it.
 
         A member of a group may not become ready without the others.
         """
         return not self._is_timed and len(members) == 1
 
     def begin(self, *values: Kill | Pause | Restart) -> None:
-        """Interrupt services until `restart` or `unpause`."""
+        """Kill, pause or stop services, until the test calls `restart` or `unpause`."""
         without_receipts = replace(self._site, receipts=[])
         faults = [fault for value in values for fault in value.bind(without_receipts)]
         self._site.require_described(name for fault in faults for name in fault.services)
@@ -93,7 +97,7 @@ class ManualFaults:
 
     @contextmanager
     def _all_or_none(self) -> Iterator[None]:
-        """Revert the faults of the block if one of them cannot be applied."""
+        """Revert all faults begun in a `with` block if one of them cannot be applied."""
         earlier = set(self._log.active)
         try:
             yield
@@ -104,14 +108,17 @@ class ManualFaults:
             raise
 
     def terminate(self, node: str) -> None:
-        """Stop a service in the ordinary way, whatever its state."""
+        """Stop a service gracefully, even if a fault has already paused or killed it."""
         if self._outages_of(node):
             self._machines.terminate(node)
         else:
             self.begin(Restart(node))
 
     def restart(self, name: str) -> None:
-        """Stop a service and start it again. The fault ends when the service is told to start."""
+        """Stop a service and start it again.
+
+        Its outage counts as ended as soon as it is told to start.
+        """
         self._restart(self._site.members(name))
 
     def _restart(self, nodes: Sequence[str]) -> None:

@@ -464,22 +464,22 @@ Clients = Mapping[str, Client] | Callable[[Cluster], Mapping[str, Client]]
 
 
 def faults_of(cluster: Cluster) -> list[FaultPeriod]:
-    """Return the faults of the current test.
+    """Return a record of each fault that the current test has applied to a cluster.
 
-    This is not a method, because an attribute of a user's system would hide it.
+    This is not a method of `Cluster`, where an attribute of a user's system would hide it.
     """
     return list(cluster._fault_log.periods)
 
 
 def keep_data(cluster: Cluster) -> None:
-    """Let the drivers leave their data in the stores at the end of the run."""
+    """Keep the test data that straybit's drivers have written in the stores after the run."""
     cluster._site.keep_data()
 
 
 def release_disks(cluster: Cluster) -> None:
-    """End a test's faults of disks. Raises BackendError.
+    """End the disk faults that a test has applied to a cluster. Raises BackendError.
 
-    A damaged copy is about to be replaced, so nothing more is expected of it.
+    A damaged copy is about to be replaced, so its data and health are no longer checked.
     """
     disks = cluster._site.disks
     if disks.is_damaged:
@@ -491,7 +491,7 @@ def release_disks(cluster: Cluster) -> None:
 
 
 def writes_through_application(cluster: Cluster) -> bool:
-    """Return whether some store of the current test stands for a whole application."""
+    """Return whether the current test writes data through the application, as a user would."""
     return any(store.backlog is not None for store in cluster._workloads.stores_in_use)
 
 
@@ -503,9 +503,10 @@ def with_workload(
     max_writes: int = MAX_WRITES,
     is_test: bool = True,
 ) -> Iterator[None]:
-    """Run a workload around each fault in the block. Raises TargetError if `clients` fail.
+    """Make the cluster run a workload around each fault that is applied in a `with` block.
 
-    Unless this `is_test`, a loss before any fault is only a reason why there is no verdict.
+    Raises TargetError if the user's `clients` do not work.
+    A loss of data before any fault is a failure if `is_test`; otherwise, there is no verdict.
     """
     workloads = cluster._workloads
     workloads.max_writes = max_writes

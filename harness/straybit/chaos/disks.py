@@ -16,7 +16,7 @@ from straybit_faults.disk.protocol import FileStatus
 
 
 class StorageControl(Protocol):
-    """Control of a storage node's disk and clock.
+    """An interface that injects faults into the disk and the clock of a storage node.
 
     Each method returns the state `before` and `after` its change.
     """
@@ -25,14 +25,17 @@ class StorageControl(Protocol):
         """Flip one bit of a stored object."""
 
     def disk(self, *, delay_ms: int = 0, free: int = -1) -> Mapping[str, Any]:
-        """Make the disk slow or full; without arguments, make it work again."""
+        """Make a node's disk slow or full; without arguments, make it work normally again."""
 
     def clock(self, offset_s: int) -> Mapping[str, Any]:
         """Set the node's clock ahead by `offset_s` seconds."""
 
 
 class RotAim(msgspec.Struct, frozen=True, repr_omit_defaults=True):
-    """Which file to damage, and how. `BitRot` describes the members."""
+    """The options of a bit rot fault: which file to damage, and how.
+
+    `BitRot` describes the members.
+    """
 
     host: str
     bucket: str | None = None
@@ -48,7 +51,7 @@ class RotAim(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
 
 class FileDamage(ABC):
-    """Damage to one file of `node`, which stays unless the node repairs it."""
+    """A bit rot fault: damage to one file of `node`, which stays unless the node repairs it."""
 
     node: str
     history: RotHistory
@@ -60,57 +63,69 @@ class FileDamage(ABC):
     """
 
     def prepare(self) -> None:  # noqa: B027 - optional
-        """Get ready to damage the file, before the workload starts."""
+        """Prepare to damage a node's file, before the trial's workload starts."""
 
     @abstractmethod
     def inflict(self, written: Sequence[UniqueValues]) -> None:
-        """Damage the file. `written` is what the workload has stored."""
+        """Damage the file chosen for bit rot. `written` is what the workload has stored."""
 
     @abstractmethod
     def inspect(self) -> FileStatus:
-        """Return the status of the damaged file."""
+        """Return whether a file with bit rot is still damaged on its node's disk."""
 
     @abstractmethod
     def read(self) -> Sequence[RotRead]:
-        """Read what was stored before the damage, also through the damaged node."""
+        """Read the data stored before a file was damaged, also through that file's node."""
 
     @abstractmethod
     def find_copies(self) -> Mapping[str, str]:
-        """Return one file from each other node that has received the damaged bytes."""
+        """Return, for each other node to which bit rot has spread, one file that has it."""
 
     def is_down(self) -> bool:
-        """Return whether the node has exited by itself, and is not coming back."""
+        """Return whether the node with a damaged file has exited, and is not coming back."""
         return False
 
     def read_without_node(self) -> Sequence[RotRead]:
-        """Read through the other nodes while the damaged one is stopped."""
+        """Stop the node that has a damaged file, and read the data through the other nodes."""
         return ()
 
 
 class NodeDisks(ABC):
-    """The whole disks of the `nodes` that one fault hits. Methods raise InvalidTrial."""
+    """The disks of the nodes on which a fault such as a power failure or a full disk acts.
+
+    Methods raise InvalidTrial.
+    """
 
     nodes: tuple[str, ...]
 
     @abstractmethod
     def prepare(self) -> None:
-        """Sync the disks, so that only later writes can be lost. May also raise FlipIdError."""
+        """Sync the nodes' disks before a fault, so that only later writes can be lost.
+
+        Raises InvalidTrial and FlipIdError.
+        """
 
     @abstractmethod
     def halt(self) -> None:
-        """Kill the nodes at one instant."""
+        """Kill all nodes whose disks the fault affects, at one instant."""
 
     @abstractmethod
     def start(self) -> None:
-        """Start the nodes that are not running."""
+        """Start the nodes whose disks the fault affects, unless they are running."""
 
     @abstractmethod
     def start_crashed(self) -> bool:
-        """Start the crashed services that use these disks, and return whether there were any."""
+        """Start the crashed services that use the disks which the fault affects.
+
+        Return whether there were any.
+        """
 
     @abstractmethod
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
-        """Discard what the halted nodes have not synced. Return the result for each node."""
+        """Simulate a power failure: discard what the killed nodes have not synced to disk.
+
+        Return the result for each node.
+        """
 
     def keeps_writes(self, node: str, path: str) -> bool:
         """Return whether a file is known to hold writes made through the application."""
@@ -118,15 +133,18 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def erase(self) -> None:
-        """Remove all files of the halted nodes."""
+        """Remove all files from the disks of the nodes that the fault has killed."""
 
     @abstractmethod
     def fill(self, free: int) -> int:
-        """Fill each disk until about `free` bytes remain. Return the largest remainder."""
+        """Fill each node's disk until about `free` bytes remain.
+
+        Return the largest number of bytes that remains free on any of them.
+        """
 
     @abstractmethod
     def make_room(self) -> None:
-        """Free the space that `fill` has taken."""
+        """Free the space that was taken to fill the nodes' disks."""
 
     @abstractmethod
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
@@ -141,37 +159,49 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def search(self, node: str, pattern: str, *, only_changed: bool = False) -> set[str]:
-        """Return the matches in a node's files, or in those that it changed since `prepare`."""
+        """Return the strings in a node's files that match a pattern.
+
+        With `only_changed`, search only the files that the node has changed since `prepare`.
+        """
 
     @abstractmethod
     def find_elsewhere(self, node: str, pattern: str) -> str:
-        """Return a matching file that a node has written outside its disks, or ""."""
+        """Return a file outside a node's disks to which it wrote a pattern's match, or ""."""
 
 
 class Disks:
-    """The disks of a target, which by default cannot be damaged."""
+    """The interface for damaging a target's disks. This base class refuses every disk fault."""
 
     are_real = False
     """Whether the disks are real file systems, and not simulated inside the nodes."""
 
     def of_nodes(self, members: Sequence[str], fault: str, *, halts: bool) -> NodeDisks:
-        """Return the disks of these nodes for a fault. Raises FlipIdError if it is refused."""
+        """Return an object through which a fault acts on the disks of the given nodes.
+
+        Raises FlipIdError if the fault is refused.
+        """
         raise UnsupportedError(f"{fault} needs the volumes of a compose file. Use Kill.")
 
     def damage(self, aim: RotAim) -> FileDamage:
-        """Return the planned damage to one file. Raises FlipIdError if it is refused."""
+        """Return an object that can later damage the file that `aim` selects.
+
+        Raises FlipIdError if the damage is refused.
+        """
         raise _out_of_reach(aim.host)
 
     def control(self, node: str, fault: str) -> StorageControl:
-        """Return the control of a node's disk and clock. Raises FlipIdError."""
+        """Return an object that injects faults into a node's disk and clock.
+
+        Raises FlipIdError.
+        """
         raise _out_of_reach(node)
 
     def missing_permission(self) -> str | None:
-        """Return why no disk may be damaged, or None."""
+        """Return the reason why this target refuses all disk faults, or None if it does not."""
         return None
 
     def why_unwritten(self, service: str) -> str:
-        """Return why writes through the application miss a service's volume, or ""."""
+        """Return why no write through the application would reach a service's volume, or ""."""
         return "only a compose file has an application"
 
     @property
@@ -180,7 +210,7 @@ class Disks:
         return False
 
     def release(self) -> None:
-        """End what the faults of a test have started. Raises BackendError."""
+        """Clean up after the disk faults of a test. Raises BackendError."""
 
 
 def _out_of_reach(node: str) -> UnsupportedError:

@@ -58,28 +58,31 @@ class TrialFailed(_TrialError, AssertionError):
     """The line of the message that only names the outcome. A plainer one may replace it."""
 
     def add_advice(self, *advice: Advice | Defect) -> None:
-        """Add a paragraph of advice to the message."""
+        """Add a paragraph of advice to the message of a test failure."""
         self.advice_parts = advice
         self.advice = "\n".join(describe_advice(advice))
         paragraphs = [str(self).removesuffix(self.appendix).rstrip(), self.advice, self.appendix]
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 
     def reword_advice(self, *advice: Advice | Defect) -> None:
-        """Replace the paragraph of advice in the message, and keep the `advice_parts`."""
+        """Replace the paragraph of advice in the message of a test failure.
+
+        `advice_parts` keeps the original records.
+        """
         old, self.advice = self.advice, "\n".join(describe_advice(advice))
         self.args = (str(self).replace(old, self.advice),)
 
 
 class LateHarmError(TrialFailed):
-    """The system had recovered from its last fault, and is broken again."""
+    """An error for a system that recovered from its last fault, and later broke again."""
 
 
 class EarlyLossError(LateHarmError):
-    """A store has lost acknowledged writes before the faults of a trial began."""
+    """An error for a store that lost acknowledged writes before a trial's faults began."""
 
 
 class LaggingReplicaError(EarlyLossError):
-    """A replica lacked writes that other replicas had, before the faults began.
+    """An error for a replica that lacked writes which the others had, before any fault began.
 
     Only load on the machine can excuse that.
     """
@@ -108,7 +111,7 @@ class InvalidTrial(_TrialError):
 
 
 class TargetError(InvalidTrial):
-    """A target does not do what straybit needs.
+    """An error for a system under test that does not behave as straybit's interface requires.
 
     The message names the target and the method, and says what to do.
     """
@@ -117,15 +120,21 @@ class TargetError(InvalidTrial):
 
 
 class UnknownCheckError(ValueError):
-    """An expectation names an unknown check or outcome."""
+    """An error for a test that expects a check or an outcome whose name does not exist."""
 
 
 class UnsupportedError(FlipIdError):
-    """A test asks for something that its target cannot do. The message says what to do instead."""
+    """An error for a test that asks for something that its target cannot do.
+
+    The message says what to do instead.
+    """
 
 
 class UndescribedError(UnsupportedError):
-    """A fault would hit a service whose description has a blank. pytest skips such a test."""
+    """An error for a fault on a service whose description still has a placeholder.
+
+    pytest skips such a test.
+    """
 
 
 def traceback_from(frame: FrameType | None) -> TracebackType | None:

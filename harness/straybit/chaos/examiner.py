@@ -9,25 +9,25 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class Examiner(Protocol):
-    """An object that finds causes of harm in the containers that one fault touched.
+    """An object that looks for the causes of harm in the containers that one fault touched.
 
-    A subclass overrides what it can answer.
+    A subclass overrides the methods that it can answer.
 
-    A trial calls `diagnose` and `find_obstacle` before it is judged, and these only read.
+    A trial calls `diagnose` and `find_obstacle` before it is judged, and these change nothing.
     """
 
     def diagnose(self) -> Cause | None:
-        """Return a flaw in the set-up that the fault revealed, and that explains any harm."""
+        """Return a configuration flaw that a fault revealed and that explains any harm."""
         return None
 
     def find_obstacle(self) -> Cause | None:
-        """Return a likely reason why a service does not work again, or None."""
+        """Return a likely reason why a service has not recovered from a fault, or None."""
         return None
 
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """Experiment to find why a service did not recover, after the trial is judged.
+        """Experiment on the system to find why a service did not recover in a finished trial.
 
-        This may repair the system. A result replaces that of `find_obstacle`. Raises BackendError,
-        ProxyError and InvalidTrial.
+        This may repair the system. A result replaces that of `find_obstacle`.
+        Raises BackendError, ProxyError and InvalidTrial.
         """
         return None

@@ -33,9 +33,9 @@ _PLAIN_NAME = re.compile(r"[\w./:-]*[\w./-]")
 
 @dataclass(frozen=True)
 class Gap:
-    """Something that a test could not check.
+    """Something that a test could not check, such as a service or a table.
 
-    A description accepts the gap by its `name`, and `sentence` explains it.
+    The user can accept the gap by listing its `name` in the description. `sentence` explains it.
     """
 
     name: str
@@ -43,17 +43,23 @@ class Gap:
 
     @classmethod
     def of_data(cls, owner: str, place: str, sentence: str) -> Gap:
-        """Return the gap for a folder or table, or without a `place` for all its owner's data."""
+        """Return the gap for a folder or a table whose data a test could not check.
+
+        Without a `place`, the gap is about all data of the store or service `owner`.
+        """
         return cls(":".join(filter(None, [ALL_DATA, owner, place])), sentence)
 
 
 def name_service_gap(service: str) -> str:
-    """Return the name of the gap for a service that was left out."""
+    """Return the name under which a user can accept that a service was not tested."""
     return f"service:{service}"
 
 
 class DefectError(TrialFailed):
-    """An error for defects that were found outside any trial. The first is the worst."""
+    """A test failure for defects of the system that were found outside any trial.
+
+    The first of the `defects` is the worst.
+    """
 
     def __init__(self, defects: Sequence[Defect]) -> None:
         worst, *others = defects
@@ -63,9 +69,10 @@ class DefectError(TrialFailed):
 
 
 def find_unread(history: TrialHistory) -> Iterator[Gap]:
-    """Yield a gap for each part of the user's data that a trial could not compare.
+    """Yield a gap for each part of the user's data that a trial could not check for loss.
 
-    A trial that has not recovered says that itself, and so does a test that leaves a node down.
+    Yield none if the system has not recovered, or the test has left a node down.
+    The trial or the test reports that itself.
     """
     if history.away or (history.probes and history.probes[-1].problems):
         return
@@ -98,9 +105,9 @@ def find_unread(history: TrialHistory) -> Iterator[Gap]:
 
 
 def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
-    """Raise InvalidTrial unless every gap is accepted.
+    """Raise InvalidTrial if a test has gaps that the user has not accepted.
 
-    The message shows the line that would accept them.
+    The message shows the line of the description that would accept them.
     """
     by_name = {gap.name: gap.sentence for gap in gaps if gap.name not in accepted}
     if not by_name:
@@ -115,6 +122,6 @@ def require_no_gaps(gaps: Iterable[Gap], accepted: Collection[str]) -> None:
 
 
 def format_acceptance(names: Iterable[str]) -> str:
-    """Return the line of a description that accepts the gaps of these names."""
+    """Return the `accept_gaps` line of YAML that lets tests pass despite the named gaps."""
     words = [name if _PLAIN_NAME.fullmatch(name) else json.dumps(name) for name in names]
     return escape_dollars(f"{ACCEPT_KEY}: [{', '.join(words)}]")

@@ -55,7 +55,7 @@ class HealthProbe:
 
     @classmethod
     def of_user(cls, name: str, check: HealthCheck) -> HealthProbe:
-        """Return a probe that runs a user's function and reports its lines unchanged."""
+        """Return a probe that calls a user's health check, and reports its lines as problems."""
         return cls(name, lambda: reported(check()))
 
 
@@ -63,10 +63,10 @@ class Tracer(Protocol):
     """A recorder of the messages that nodes send to each other."""
 
     def start(self) -> None:
-        """Start recording, unless it has already started."""
+        """Start recording the messages between nodes, unless that has already started."""
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterable[SentOn]:
-        """Return the wrong values that the receivers of these flips passed on to others."""
+        """Return the wrong values that nodes sent to others after receiving a flipped message."""
 
 
 class PendingUpdate(NamedTuple):
@@ -81,7 +81,7 @@ class PendingUpdate(NamedTuple):
 
 
 class InstrumentedSystem(System):
-    """A `System` with extras for trials, such as several probes or a record of damage."""
+    """A system under test with optional hooks for trials, such as extra probes or log excerpts."""
 
     probe_advice = ""
     """Advice on how to make a fault visible to the probes."""
@@ -100,51 +100,59 @@ class InstrumentedSystem(System):
     probe_log: OperationLog | None = None
 
     def with_checksum(self, checksum: str) -> System:
-        """Return the system for one trial, whose uploads carry `checksum`. Raises ValueError."""
+        """Return a variant of the system whose S3 uploads carry the given kind of checksum.
+
+        It serves one trial. Raises ValueError.
+        """
         return self
 
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """Prepare for more flips, in a trial that is running already."""
 
     def note_disturbance(self) -> None:
-        """Note that a fault has begun or ended."""
+        """Tell the system under test that a fault has begun or ended."""
 
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
-        """Tell the user if a new trial will do less than it was asked to."""
+        """Tell the user if the system does not support a feature that a new trial asks for."""
 
     def is_tampered_with(self) -> bool:
-        """Return whether a test has left the system out of order by its own actions."""
+        """Return whether a test has itself left the system broken, as by stopping a service."""
         return bool(self.backend.away())
 
     def has_unsent_traffic(self) -> bool:
-        """Return whether `drive` must be called even if every flip has found a message.
+        """Return whether a trial must send more S3 uploads even after every flip has happened.
 
-        Without `checksum=`, the test may mean only its own client's uploads.
+        If so, it keeps calling `drive`.
+        That is never so without `checksum=`, since the test may mean only its own client's uploads.
         """
         has_unsent_kinds = self.uploads is not None and self.uploads.has_unsent_kinds
         return has_unsent_kinds and self.checksum != DEFAULT_CHECKSUM
 
     def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
-        """Ask every server for these S3 objects."""
+        """Request the S3 objects at the given paths from every server, and record the replies."""
 
     def read_rotten_objects(self, recorder: Recorder) -> Iterable[str]:
         """Read the S3 objects that have got bit rot, and return the digests of the bad copies."""
         return ()
 
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
-        """Return the probes, the quickest first.
+        """Return the probes that tell whether the system works, the quickest first.
 
         `is_disrupted` asks for those that notice the loss of a node or a link.
-        The stores have worked from the time `since`, so what a dependent did earlier is no proof.
+        The stores have worked from the time `since`.
+        What a service that needs them did before that time is no proof that it works.
         """
         return [HealthProbe.of_user(STEADY_PROBE, self.steady)]
 
     def watch_own_data(self) -> Sequence[DataWatch]:
-        """Read the user's files and SQLite before a trial, and return watches that compare them."""
+        """Read the user's files and SQLite databases before a trial, to detect later changes.
+
+        Return the objects that compare them afterwards.
+        """
         return ()
 
     def watch_update(self) -> UpdateWatch | None:
-        """Read the values in the user's tables and files before an update."""
+        """Read the values in the user's tables and files, to compare them after an update."""
         return None
 
     def find_dead(self, since: float) -> Sequence[str]:
@@ -152,7 +160,10 @@ class InstrumentedSystem(System):
         return ()
 
     def find_hindrances(self, node: str, since: float) -> Sequence[Hindrance]:
-        """Return what may hold up a node that does not work, after faults that began at `since`."""
+        """Return the possible reasons why a node does not work again after faults.
+
+        The faults began at the time `since`.
+        """
         return ()
 
     def quote_log(self, node: str) -> str:
@@ -160,23 +171,29 @@ class InstrumentedSystem(System):
         return ""
 
     def quote_logs_since(self, dependent: str, since: float) -> str:
-        """Return what a dependent has logged since a time, under a heading, or an empty string."""
+        """Return a caller's log since a given time, under a heading, or an empty string."""
         return ""
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
-        """Return what the receiver did about a message that `check` has not noticed."""
+        """Describe how a node reacted to a flipped message that the given check did not detect."""
         return ""
 
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
-        """Return what a node did about a damaged file that `check`, or any, has not noticed."""
+        """Describe how a node reacted to a damaged file that a check did not detect.
+
+        If `check` is None, no check has detected it.
+        """
         return ""
 
     def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
-        """Return advice about log lines that may report damage, but match no pattern."""
+        """Return advice about log lines that may report damage, but match no configured check."""
         return ()
 
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
-        """Read where the writes of a failed trial are now, before an experiment changes that."""
+        """Find out where the writes of a failed trial are stored now.
+
+        Call this before an experiment to find the failure's cause changes that.
+        """
         return WriteTrace()
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
@@ -192,7 +209,7 @@ class InstrumentedSystem(System):
         return ""
 
     def find_defects(self) -> Sequence[Defect]:
-        """Return what the system has done wrong outside the trials, the worst first."""
+        """Return the defects that the system has shown outside any trial, the worst first."""
         return ()
 
     def find_gaps(self) -> Sequence[Gap]:
@@ -200,12 +217,12 @@ class InstrumentedSystem(System):
         return ()
 
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """Return the nodes that have no log in which a check could report damage."""
+        """Return those of the given nodes whose logs cannot be searched for reports of damage."""
         return ()
 
     def limits_reached(self, since: float) -> Sequence[str]:
-        """Return a sentence for each limit that straybit may have made a container reach."""
+        """Return a sentence for each resource limit that straybit may have made a container hit."""
         return ()
 
     def remember_damage(self) -> None:
-        """Record the current damage, if it can outlive this object."""
+        """Save a note of the system's wrong data, if that can outlast the current run."""

@@ -13,35 +13,45 @@ from straybit.chaos.examiner import Examiner
 
 
 class NewContainers(Examiner, Protocol):
-    """New containers for some nodes, until the end of the test. Methods raise InvalidTrial."""
+    """An operation that gives some nodes new containers, until the end of the test.
+
+    Methods raise InvalidTrial.
+    """
 
     def prepare(self) -> None:
-        """Move the cluster to disks that may be damaged. May also raise FlipIdError."""
+        """Move the cluster to disks that may be damaged, before its containers are replaced.
+
+        Raises InvalidTrial and FlipIdError.
+        """
 
 
 class Recreation(NewContainers, Protocol):
-    """New containers that replace all the old ones at once."""
+    """A maintenance operation that replaces the containers of several nodes at once."""
 
     def stop(self) -> None:
-        """Stop the nodes cleanly."""
+        """Stop the nodes gracefully, before their containers are replaced."""
 
     def start(self) -> None:
-        """Start the nodes in their new containers, unless they already run there."""
+        """Start the nodes in their replacement containers, unless they already run there."""
 
 
 class ImageChange(NewContainers, Protocol):
-    """New containers with another image, which replace the old ones one by one."""
+    """A rolling update, which replaces the nodes' containers one by one with another image."""
 
     def stage(self, node: str) -> bool:
-        """Prepare a running node's new container. Return whether its image will change."""
+        """Prepare the container that will replace a running node's in a rolling update.
+
+        Return whether the node's image will change.
+        """
 
     def start(self, node: str) -> None:
-        """Start a stopped node on the new image."""
+        """Start a stopped node in a container with the new image of a rolling update."""
 
 
 class ApplicationChange(Examiner, ABC):
-    """An event that stops `nodes` of a copy, until the engine or compose starts them.
+    """An event, such as a reboot or an update, that stops nodes of a copy of the application.
 
+    The `nodes` stay down until the container engine or compose starts them.
     Methods raise InvalidTrial.
     """
 
@@ -51,35 +61,38 @@ class ApplicationChange(Examiner, ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Prepare the change, before the workload starts."""
+        """Prepare the reboot, update or similar event, before the trial's workload starts."""
 
     @abstractmethod
     def stop(self) -> None:
-        """Stop the nodes."""
+        """Stop the nodes that the reboot, update or similar event affects."""
 
     @abstractmethod
     def start(self) -> str:
-        """Start the nodes again. Return compose's error, or an empty string."""
+        """Start the nodes that the reboot, update or similar event has stopped.
+
+        Return compose's error, or an empty string.
+        """
 
     def list_failed_jobs(self) -> Sequence[str]:
-        """Return the jobs that `start` has run, and that have exited with an error."""
+        """Return the one-off services, such as migrations, that failed when `start` ran them."""
         return ()
 
     def describe_effect(self) -> str:
-        """Return a line about what the change did, or an empty string."""
+        """Return a line about what the reboot, update or similar event did, or ""."""
         return ""
 
     def explain_doubt(self) -> str:
-        """Return why the absence of harm would prove nothing, or an empty string."""
+        """Return why this reboot or update would prove nothing even if it did no harm, or ""."""
         return ""
 
     def quote_log(self) -> str:
-        """Return the end of a relevant log under a heading, or an empty string."""
+        """Return the end of a log that may explain a failed start, under a heading, or ""."""
         return ""
 
 
 class Machine(ApplicationChange):
-    """A reboot of the machine on which all nodes run.
+    """An operation that simulates a reboot of the machine on which all nodes run.
 
     `holders` are the nodes on its `disks` that receive the workload's data.
     """
@@ -97,47 +110,57 @@ class MemberChange(Protocol):
     """
 
     def prepare(self) -> None:
-        """Prepare the change, before the workload starts. May also raise FlipIdError."""
+        """Prepare to add or remove a node, before the trial's workload starts.
+
+        Raises InvalidTrial and FlipIdError.
+        """
 
     def perform(self) -> None:
-        """Start the node that joins or stop the one that leaves, and update the description."""
+        """Start a node that joins the cluster, or stop one that leaves it.
+
+        The description of the cluster is updated to match.
+        """
 
 
 class Arrival(MemberChange, Protocol):
-    """A new node, which is described like the node `peer`."""
+    """The addition of a node to a cluster. It gets the same description as the node `peer`."""
 
     peer: str
 
     def is_starting(self) -> bool:
-        """Return whether the new node runs, but does not listen yet."""
+        """Return whether a node that joins the cluster runs, but does not listen on a port yet."""
 
     def await_start(self) -> None:
-        """Wait until the new node listens, for as long as a node may take to start."""
+        """Wait until a node that joins the cluster listens, or its time to start is up."""
 
     def cut_off(self, *, from_test: bool) -> AbstractContextManager[None]:
-        """Cut the new node off from all others during a block.
+        """Cut a node that joins the cluster off from all other nodes during a `with` block.
 
         With `from_test`, it reaches no host at all.
         """
 
     def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
-        """Return a pattern's matches in the new node's own volumes, or in its shared ones."""
+        """Return the strings that match a pattern in the volumes of a newly added node.
+
+        `shared` selects the volumes that it shares with other nodes, instead of its own.
+        """
 
 
 class Maintenance:
-    """The maintenance operations of a target, which by default only restarts nodes.
+    """The interface for a target's maintenance operations, such as updates and reboots.
 
-    A target overrides what it can do.
+    By default, nodes can only be restarted. A target overrides what else it can do.
 
-    The methods with a `fault` change nothing. They raise FlipIdError if it must not happen.
+    The methods with a `fault` argument only plan an operation, and change nothing.
+    They raise FlipIdError if it must not happen.
     """
 
     def describe_stop(self, node: str) -> str:
-        """Return a line if a node that was just stopped had to be killed."""
+        """Return a line that says so if a node did not stop gracefully and was killed; or ""."""
         return ""
 
     def examine_stop(self, node: str) -> Examiner | None:
-        """Return the examiner that knows how a node has just stopped, if there is one."""
+        """Return an object that can explain harm from the way a node just stopped, or None."""
         return None
 
     def quote_log(self, node: str) -> str:
@@ -145,47 +168,53 @@ class Maintenance:
         return ""
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> ImageChange:
-        """Return the change that runs these nodes on another image."""
+        """Return an operation that moves the given nodes to another container image."""
         raise _needs_containers(fault)
 
     def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:
-        """Return a change that recreates these nodes, as compose's `down` and `up` do."""
+        """Return an operation that recreates nodes' containers, as compose's `down` and `up` do."""
         raise _needs_containers(fault)
 
     def down_and_up(self, fault: str) -> ApplicationChange:
-        """Return a change that runs `down` and `up` on the whole application."""
+        """Return an operation that runs compose's `down` and `up` on the whole application."""
         raise _needs_containers(fault)
 
     def next_update(self, fault: str) -> ApplicationChange:
-        """Return a change that runs the next `docker compose up`, which must alter something."""
+        """Return an operation that applies the pending update with `docker compose up`.
+
+        That `up` must change something.
+        """
         raise _needs_containers(fault)
 
     def interrupted_update(self, fault: str) -> ApplicationChange:
-        """Return an update whose migration is killed midway, with an `up` after each kill."""
+        """Return an operation that updates the application, and kills its migration midway.
+
+        `docker compose up` runs again after each kill.
+        """
         raise _needs_containers(fault)
 
     def rollback(self, fault: str) -> ApplicationChange:
-        """Return a change that undoes the update with another `up`."""
+        """Return an operation that undoes an update of the application with compose's `up`."""
         raise _needs_containers(fault)
 
     def update(self, service: str, fault: str) -> ApplicationChange:
-        """Return a change that gives one service a new container at another address."""
+        """Return an operation that gives one service a new container at another IP address."""
         raise _needs_containers(fault)
 
     def reboot(self, fault: str, *, stores_late_s: float) -> Machine:
-        """Return a reboot of the whole application."""
+        """Return an operation that simulates a sudden reboot of the application's machine."""
         raise _needs_containers(fault)
 
     def orderly_reboot(self, fault: str, *, stores_late_s: float) -> Machine:
-        """Return a shutdown and a start of the whole application."""
+        """Return an operation that simulates an orderly reboot of the application's machine."""
         raise _needs_containers(fault)
 
     def arrival(self, service: str, fault: str, *, like: str | None, port: int | None) -> Arrival:
-        """Return a change that adds a service which is not running yet."""
+        """Return an operation that adds a service, which is not running yet, to the cluster."""
         raise _needs_containers(fault)
 
     def departure(self, node: str, fault: str) -> MemberChange:
-        """Return a change that stops a node for good."""
+        """Return an operation that removes a node from the cluster by stopping it for good."""
         raise _needs_containers(fault)
 
 

@@ -26,22 +26,26 @@ class ClusterNetwork(Protocol):
         """Return the names of all links that can be cut."""
 
     def cut(self, links: Sequence[str]) -> AbstractContextManager[DropCounter]:
-        """Let nothing pass on these links during a block."""
+        """Block all traffic on the given links for the duration of a `with` block."""
 
     def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
-        """Drop each packet on these links during a block, with a probability below 1.
+        """Drop packets at random on the given links for the duration of a `with` block.
 
+        `rate` is the probability for each packet, and is below 1.
         Raises FlipIdError before the block if the target has no access to packets.
         """
 
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
     ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
-        """Keep a toxic on these links during a block."""
+        """Apply a proxy fault (a toxic), such as latency, to links during a `with` block."""
 
 
 class NetworkToxic(Fault):
-    """The fault that `cluster.toxic` applies. `applied` comes from `ClusterNetwork.toxic`."""
+    """A proxy fault (a toxic), such as latency, that a test applies with `cluster.toxic`.
+
+    `applied` comes from `ClusterNetwork.toxic`.
+    """
 
     def __init__(
         self,
@@ -61,7 +65,7 @@ class NetworkToxic(Fault):
 
     @override
     def receipts(self) -> list[str]:
-        """Return a line for each toxic that the proxy lists.
+        """Return, as this fault's receipts, a line for each link on which the proxy lists it.
 
         Toxiproxy only confirms that it has a toxic.
         """
@@ -73,7 +77,7 @@ class NetworkToxic(Fault):
 
 
 class ProxyPerLink:
-    """A network whose links are the proxies of `server`: Toxiproxy, or straybit's own."""
+    """A network in which each link passes through a proxy of Toxiproxy or of straybit."""
 
     def __init__(self, server: ProxyServer, links: Links) -> None:
         self._server = server
@@ -85,7 +89,7 @@ class ProxyPerLink:
 
     @contextmanager
     def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
-        """Disable the proxies of `links`, which closes their connections.
+        """Cut links during a `with` block by disabling their proxies, which closes connections.
 
         A proxy that is already disabled stays disabled afterwards, so that cuts can be nested.
         """
@@ -99,7 +103,7 @@ class ProxyPerLink:
             yield lambda: None
 
     def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
-        """Raise UnsupportedError, because a proxy is above TCP."""
+        """Refuse packet loss with UnsupportedError, because a TCP proxy sees no packets."""
         raise UnsupportedError(
             "only the containers of a compose file can lose packets; this cluster's links are "
             "proxies, which see none. Use --straybit-target=compose.yaml, "
@@ -109,16 +113,16 @@ class ProxyPerLink:
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
     ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
-        """Keep a toxic on these links during a block."""
+        """Apply a proxy fault (a toxic), such as latency, to links during a `with` block."""
         return network_toxic(self._server, kind, attributes, links, stream=stream)
 
 
 class ResettingNetwork(ProxyPerLink):
-    """The simulator's network, whose proxies have no listener to close."""
+    """A simulated network, which cuts links by resetting connections, as it has no listeners."""
 
     @contextmanager
     def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
-        """Reset every connection of `links` at its next byte."""
+        """Cut links during a `with` block, by resetting each connection at its next byte."""
         with ExitStack() as stack:
             for stream in STREAMS.values():
                 stack.enter_context(self.toxic("reset_peer", {"timeout": 0}, links, stream))

@@ -24,8 +24,9 @@ def network_toxic(
     *,
     stream: Stream = "upstream",
 ) -> Iterator[tuple[ListedToxic, ...]]:
-    """Keep a toxic on each of `links` during the block. Yields the toxics as the server lists them.
+    """Apply a proxy fault (a toxic), such as latency, to links during a `with` block.
 
+    Yields the toxics as the proxy server lists them.
     If a call to the server fails, removes as many toxics as possible and raises ProxyError.
     """
     name = f"network-{next(_TOXIC_NUMBERS)}"
@@ -37,7 +38,7 @@ def network_toxic(
 
 
 def _list_toxics(server: ProxyServer, name: str) -> Iterator[ListedToxic]:
-    """Yield the toxics called `name` on all links."""
+    """Yield the proxy faults (toxics) called `name` that a proxy server lists on any link."""
     for link, proxy in server.proxies().items():
         for toxic in proxy.toxics:
             if toxic.name == name:

@@ -27,22 +27,25 @@ from straybit_faults.names import suggest_alternatives
 
 
 class S3Service(Protocol):
-    """The services that speak S3. Methods raise ValueError for any other name."""
+    """The addresses of a target's services that speak S3.
+
+    Methods raise ValueError for the name of any other service.
+    """
 
     def endpoint(self, service: str, /) -> str:
-        """Return the URL that leads to a service through the proxy."""
+        """Return the URL at which a client reaches an S3 service through straybit's proxy."""
 
     def endpoints(self) -> dict[str, str]:
-        """Return the URL of each service that is in use."""
+        """Return the URL of each S3 service that is in use."""
 
     def routes(self, mode: Mode) -> Mapping[str, S3Route]:
-        """Return the route to each service, for clients of one mode."""
+        """Return how to connect to each S3 service, for clients with the given checksum mode."""
 
 
 class NodeCommands:
-    """Commands and addresses inside a target's nodes, which by default are unsupported.
+    """The interface for running commands in a target's nodes, and for reaching their ports.
 
-    A target overrides what it can do.
+    By default, both are unsupported. A target overrides what it can do.
     """
 
     leader_advice = "only a compose file can say which node is the leader"
@@ -52,7 +55,7 @@ class NodeCommands:
         raise UnsupportedError("cluster.exec is for the containers of a compose file")
 
     def address(self, node: str, port: int) -> tuple[str, int]:
-        """Return an address that leads to a node's port."""
+        """Return a host and a port through which this machine reaches a node's port."""
         raise UnsupportedError("cluster.address is for the containers of a compose file")
 
 
@@ -114,7 +117,10 @@ class Site:
     """The `HostReceipt` of each fault of a host so far."""
 
     def members(self, name: str) -> list[str]:
-        """Return a service, or the services of a group. Raises FlipIdError for any other name."""
+        """Return the services that a name stands for: one service, or the members of a group.
+
+        Raises FlipIdError for any other name.
+        """
         nodes = self.nodes()
         if name in nodes:
             return [name]
@@ -124,7 +130,7 @@ class Site:
         raise FlipIdError(f"there is no service {name!r}; {suggestion}")
 
     def single_nodes(self, names: str | Iterable[str]) -> list[str]:
-        """Return the single nodes behind one or more names of services or groups.
+        """Expand one or more names of services or groups to a sorted list of nodes.
 
         A service with replicas stands for each of them.
         """
@@ -134,9 +140,9 @@ class Site:
         return sorted(set(nodes))
 
     def store_with_leader(self, among: Collection[str] | None = None) -> Store:
-        """Return the first store that has a leader, or that one of these nodes may lead.
+        """Return the first store that can have a leader node.
 
-        Raises UnsupportedError.
+        With `among`, one of those nodes must be able to lead it. Raises UnsupportedError.
         """
         for store in self.stores():
             if any(among is None or node in among for node in store.nodes_with(Kind.LEADER)):
@@ -171,7 +177,7 @@ class FaultValue(Protocol):
     """
 
     def bind(self, site: Site) -> Fault | Sequence[Fault]:
-        """Return the faults that this value means on a cluster.
+        """Return the concrete faults that this description of a fault means on a cluster.
 
         Raises FlipIdError if the cluster cannot have them.
         """

@@ -48,7 +48,7 @@ def measure_share() -> float:
 
 
 def choose_factor(measure: Callable[[], float] = measure_share) -> int:
-    """Return the factor with which the model should start on this machine."""
+    """Return the factor by which to slow the model of S3 down, given this machine's load."""
     best_share = 0.0
     for _ in range(MAX_SPINS):
         best_share = max(best_share, measure())
@@ -58,7 +58,7 @@ def choose_factor(measure: Callable[[], float] = measure_share) -> int:
 
 
 def slow_down_toxic(kind: str, attributes: Mapping[str, Any], factor: int) -> dict[str, Any]:
-    """Return the attributes with which a toxic has the same effect in slow motion."""
+    """Scale the times and rates of a proxy fault for a system that is slowed down by `factor`."""
     slowed = dict(attributes)
     for name, value in attributes.items():
         if not isinstance(value, int | float):

@@ -17,7 +17,7 @@ MAX_PROBLEMS_SHOWN = 3
 
 
 class Steady(msgspec.Struct, frozen=True):
-    """A series of good probes, with times on the monotonic clock.
+    """A series of probes in a row that found no problem, with times on the monotonic clock.
 
     The first probe began at `since` and ended at `first_ended`. The last one ended at `at`.
     """
@@ -29,7 +29,7 @@ class Steady(msgspec.Struct, frozen=True):
 
 
 class NotSteadyError(RuntimeError):
-    """The system did not become steady within its budget.
+    """An error for a system that did not become steady within its budget.
 
     `missing` lists what was wrong at the last failed probe.
     `came_back` means that some probes found nothing wrong, so the system works intermittently.
@@ -57,7 +57,7 @@ def await_steady(
     give_up: Callable[[], bool] = lambda: False,
     also_at: float = math.inf,
 ) -> Steady:
-    """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
+    """Wait until at least `probes` probes in a row, over `for_s` seconds, find no problem.
 
     The probes start `every_s` seconds apart, and after a failure also at the time `also_at`.
     Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed,
@@ -96,7 +96,7 @@ def await_no_problems(
     give_up: Callable[[], object] = lambda: False,
     every_s: float = EVERY_S,
 ) -> tuple[str, ...]:
-    """Probe until nothing is wrong, time is up, or `give_up` returns something true.
+    """Probe a system until it has no problem, time is up, or `give_up` returns a true value.
 
     Return the remaining problems.
     """

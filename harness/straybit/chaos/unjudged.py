@@ -23,7 +23,10 @@ from straybit.target import State, System
 
 
 class UnjudgedFaults:
-    """The faults that a test applied since the last trial or repair, with a prior checkpoint."""
+    """Tracks the faults that a test applies outside its trials, until a repair judges them.
+
+    It keeps a checkpoint of the system's state from before the first of these faults.
+    """
 
     def __init__(self, log: FaultLog, workloads: Workloads) -> None:
         self._workloads = workloads
@@ -36,11 +39,14 @@ class UnjudgedFaults:
         """The time before which the end of a fault no longer starts a timed recovery."""
 
     def clear(self) -> None:
-        """Forget the checkpoint."""
+        """Forget the state that was recorded before the test's faults outside a trial."""
         self._checkpoint = None
 
     def begin_recording(self, trials: Trials, system: System) -> None:
-        """Take a checkpoint and start the workload, unless something is recording already."""
+        """Record the system's state and start the workload, before a fault outside a trial.
+
+        Do nothing if a trial is running, or if an earlier fault has already caused this.
+        """
         if trials.is_running or self._valid_checkpoint(trials):
             return
         has_damage = any(TrialFindings(history).has_damage for history in trials.histories)
@@ -53,7 +59,7 @@ class UnjudgedFaults:
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:
-        """Return the state to which a repair must lead.
+        """Return the data that the system must hold again after a test has repaired it.
 
         If the system `is_undamaged`, that may be its current state.
         """
@@ -69,7 +75,8 @@ class UnjudgedFaults:
     def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
         """Return a probe that fails while a fault is still active, if the system needs one.
 
-        A user's nodes may work while one of them is down. The model's own probes notice that.
+        A user's nodes may work while one of them is down.
+        The probes of the model of S3 notice such a node by themselves.
         """
 
         def unrepaired() -> list[Problem]:
@@ -89,7 +96,7 @@ class UnjudgedFaults:
         return [HealthProbe("faults", unrepaired, is_symptom=False)]
 
     def _valid_checkpoint(self, trials: Trials) -> Checkpoint | None:
-        """Return the checkpoint, unless a trial has judged some of the time since."""
+        """Return the state recorded before the test's faults, unless a trial has run since."""
         checkpoint = self._checkpoint
         if checkpoint is None or trials.is_running or checkpoint.at < _last_trial_at(trials):
             return None
@@ -99,7 +106,10 @@ class UnjudgedFaults:
     def judged_by_repair(
         self, trials: Trials, system: InstrumentedSystem, *, budget_s: float
     ) -> Iterator[None]:
-        """Time the repair in the block, and judge everything since the checkpoint."""
+        """Time the system's recovery from the repair that a test makes in a `with` block.
+
+        The verdict covers everything since the first fault that no trial has judged.
+        """
         checkpoint = self._valid_checkpoint(trials)
         if checkpoint is None:
             checkpoint = Checkpoint.take(system.backend, self._baseline(system, is_undamaged=False))
@@ -130,7 +140,10 @@ class UnjudgedFaults:
             trials.late_harm.watch(observer)
 
     def _last_fault_end(self, trials: Trials) -> float | None:
-        """Return when the last fault ended, unless one is active or the system worked since."""
+        """Return the time at which the test's last fault ended.
+
+        Return None if a fault is still active, or the system has been seen to work since.
+        """
         periods = self._log.disruptions_since(max(self.settled_at, _last_trial_at(trials)))
         ends = [period.ended for period in periods if period.ended is not None]
         return max(ends) if ends and len(ends) == len(periods) else None

@@ -24,7 +24,7 @@ MAX_NAMED_MOVES = 3
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateRehearsal:
-    """The trials of one call of `cluster.rehearse_update`.
+    """Tests the application's next update and its rollback, for `cluster.rehearse_update`.
 
     Methods raise TrialFailed and InvalidTrial.
     """
@@ -34,7 +34,7 @@ class UpdateRehearsal:
     new_trial: Callable[[FaultValue], Trial]
 
     def run(self, *, kill_migration: bool, must_go_back: bool) -> None:
-        """Update the copy, if the next `up` would change it, and then go back."""
+        """Update the copy if `docker compose up` would change it, and then test a rollback."""
         update = self.system.find_update()
         self.trials.update_notes.append(update.sentence)
         require_no_gaps(update.gaps, self.system.accepted_gaps)
@@ -66,7 +66,10 @@ class UpdateRehearsal:
             require_no_gaps([gap], self.system.accepted_gaps)
 
     def _try_way_back(self, moves: Sequence[str]) -> None:
-        """Try a rollback, and note how it went. Its result does not affect the test."""
+        """Try to roll an update back, and add the result to the notes for the report.
+
+        The result does not affect the test.
+        """
         trial = self.new_trial(Rollback())
         try:
             self._play(trial)
@@ -80,7 +83,7 @@ class UpdateRehearsal:
             self.trials.set_aside(trial)
 
     def _note_working(self, moves: Sequence[str]) -> None:
-        """Note whether a rollback whose old images work shows that the user can go back.
+        """Add a note for the report on whether an update can be undone, after a rollback worked.
 
         An old image may start on data that has moved, and take the database for an empty one.
         """

@@ -23,7 +23,10 @@ FIXTURE = "straybit_clients"
 
 
 class UsersStores:
-    """The stores of a test that has its own clients. Raises TargetError if these do not work."""
+    """The stores that a test reaches through the user's own clients in `straybit_clients`.
+
+    Raises TargetError if these clients do not work.
+    """
 
     def __init__(self, clients: Mapping[str, Client], site: Site) -> None:
         if not isinstance(clients, Mapping) or not clients:
@@ -36,7 +39,7 @@ class UsersStores:
         self._added: list[Store] = []
 
     def open(self) -> None:
-        """Try the user's clients without a fault, and build the stores that use them."""
+        """Try the user's own store clients without a fault, and set the workload up to use them."""
         site = self._site
         unused = dict(self._clients)
         for store in site.stores():
@@ -80,12 +83,15 @@ class UsersStores:
         self._added.append(broker.store)
 
     def all(self) -> list[Store]:
-        """Return the target's stores, with the user's clients where given, and the added ones."""
+        """Return all stores that the workload writes to, with the user's clients where given.
+
+        The target's stores come first, and then those that only the user's clients reach.
+        """
         described = [self._replacements.get(store, store) for store in self._site.stores()]
         return [*described, *self._added]
 
     def close(self) -> None:
-        """End the threads that call the clients."""
+        """End the threads that call the user's own clients of the stores."""
         self._cleanup.close()
         for store in self._own():
             store.close()
@@ -98,8 +104,9 @@ class UsersStores:
         return ClientConnection(self._clients[node], timeout_s if has_threads else None)
 
     def _replaced_nodes(self, store: Store) -> list[str]:
-        """Return the nodes of a store at which the user's clients replace the commands.
+        """Return a store's nodes that the user's clients read and write, instead of commands.
 
+        These clients replace the data commands of the description.
         An endpoint of S3 is not a command, and a node's only command may be `leader`.
         """
         with_keys = [node for node, kinds in store.nodes.items() if KEY_KINDS.intersection(kinds)]
@@ -110,7 +117,7 @@ class UsersStores:
         ]
 
     def _with_clients(self, store: Store, nodes: Collection[str]) -> Store:
-        """Return a copy of a store that uses the user's clients for these nodes.
+        """Return a variant of a store that reaches the given nodes through the user's clients.
 
         A client reads as the other nodes' commands do, so that the nodes can be compared.
         """
