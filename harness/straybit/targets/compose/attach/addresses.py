@@ -25,7 +25,7 @@ class AddressBook:
         self._containers: dict[str, str] = {}
 
     def assign(self, service: str, container_id: str, addresses: Collection[str]) -> None:
-        """Replace the addresses that the engine lists for a container."""
+        """Record the IP addresses of a service's container, in place of its earlier ones."""
         self.services = self.services | {service}  # a new set, because other threads may be reading
         if not addresses:
             return  # it is being stopped
@@ -36,11 +36,14 @@ class AddressBook:
         self.owners |= dict.fromkeys(addresses, service)
 
     def assign_link_local(self, service: str, addresses: Iterable[str]) -> None:
-        """Add addresses that a container has chosen itself."""
+        """Record the link-local IP addresses that a service's container has given itself."""
         self.owners |= dict.fromkeys(addresses, service)
 
     def peers(self, services: Collection[str]) -> HostSet:
-        """Return the hosts of these services, which may include the test."""
+        """Return the IP addresses of the given services, for use in a firewall rule.
+
+        The name `test` stands for every address that belongs to no service.
+        """
         chosen = {address for address, owner in self.owners.items() if owner in services}
         if TEST in services:
             return HostSet(sorted(self.owners.keys() - chosen), is_negated=True)

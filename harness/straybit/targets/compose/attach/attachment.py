@@ -75,11 +75,14 @@ class Attachment:
 
     @property
     def server(self) -> ProxyServer:
-        """The API of the proxy that serves all links."""
+        """The client for the API of the proxy that carries the traffic of all links."""
         return self.sidecars.hub
 
     def start(self) -> None:
-        """Attach to the running containers. Raises CannotAttachError and EngineError."""
+        """Put the proxy between the application's running containers.
+
+        Raises CannotAttachError and EngineError.
+        """
         self.sidecars.start()
         for sidecar, ports in self.sidecars.ask_each("listening"):
             if sidecar.service == TEST and ports:
@@ -88,7 +91,7 @@ class Attachment:
                 )
 
     def close(self) -> None:
-        """Detach the proxies, which closes all connections that pass them."""
+        """Detach the proxies from the application, which closes all connections through them."""
         if not self.is_closed:
             self.is_closed = True
             self.sidecars.close()
@@ -103,7 +106,7 @@ class Attachment:
             yield from (ComposeLink(TEST, name, port) for port in published_ports(service))
 
     def add_guessed_links(self) -> None:
-        """Create the links that the compose file suggests, so that they can get toxics early."""
+        """Add the links that the compose file suggests to the proxy, so faults can precede use."""
         callers = sorted({TEST, *(sidecar.node for sidecar in self.sidecars)})
         for sidecar, ports in self.sidecars.ask_each("listening"):
             for link, caller in product(self._guesses, callers):
@@ -112,9 +115,11 @@ class Attachment:
                     self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
     def reserve_links(self, jobs: Collection[str] = ()) -> None:
-        """Create a link between any two nodes or `jobs`, so that it can get toxics before use.
+        """Add a link between any two nodes to the proxy, so that it can get faults before use.
 
-        Its port is 0 until its first connection. From now on, new links record no traffic.
+        The one-off services in `jobs` count as nodes.
+        The port of such a link is 0 until its first connection.
+        From now on, new links record no traffic.
         """
         nodes = sorted({*self.sidecars.book.services, *jobs})
         with self._naming:
@@ -149,7 +154,7 @@ class Attachment:
             return self._names[link]
 
     def _choose_name(self, link: ComposeLink, sidecar: Sidecar) -> str:
-        """Return a link's name: `web:db` for a callee's main port, or else `web:db..PORT`.
+        """Name a link: `web:db` if it goes to the callee's main port, or else `web:db..PORT`.
 
         The main port is the first that the compose file suggests, or else the first that is used.
         """
@@ -170,7 +175,7 @@ class Attachment:
         return service_of(self._node_at(address))
 
     def _node_at(self, address: str) -> str:
-        """Return the node that has an address. All other callers count as the test."""
+        """Return the node that has an IP address. Any other address counts as the test's."""
         if address in self._gate_addresses:
             return TEST
         members = self._application.members()
@@ -204,7 +209,7 @@ class Attachment:
         return +Counter({link: counts.get(name, 0) for link, name in self._names.items()})
 
     def direct(self) -> Counter[ComposeLink]:
-        """Count the open connections that bypass the proxy, because they are older."""
+        """Count the open connections that bypass the proxy, since they predate its attachment."""
         counts: Counter[ComposeLink] = Counter()
         for sidecar, routes in self.sidecars.ask_each("direct"):
             for address, port, count in routes:
@@ -213,9 +218,9 @@ class Attachment:
         return counts
 
     def close_proxied(self, only: Collection[str] | None = None) -> Counter[ComposeLink]:
-        """Close the connections that pass the proxy, as detaching will, and count them.
+        """Close the open connections through the proxy, and return their number for each link.
 
-        `only` has names of links.
+        Detaching will have the same effect. `only` limits this to the links of these names.
         """
         closed: Counter[ComposeLink] = Counter()
         for link, count in self._count_by_node().items():
@@ -245,7 +250,10 @@ class Attachment:
         return {link.caller for link in self.direct()} - {TEST}
 
     def gaps(self) -> set[str]:
-        """Return the services that may have had unseen traffic since `close_gaps`."""
+        """Return the services whose traffic may have bypassed the proxy.
+
+        This covers the time since the last call of `close_gaps`.
+        """
         self.sidecars.update()
         missed = {sidecar.service for sidecar in self.sidecars if sidecar.has_missed}
         return self._gaps | missed | {link.callee for link in self.direct()}
@@ -259,7 +267,7 @@ class Attachment:
             return sorted({*self.direct(), *self._translated, *outside})
 
     def check_outside(self) -> None:
-        """Raise EngineError if a service has called an outside server that is not allowed."""
+        """Raise EngineError if a service has called a forbidden server outside the application."""
         self._outside.check(self.sidecars)
 
     def _record_translated(self, sidecar: Sidecar) -> None:
@@ -267,7 +275,10 @@ class Attachment:
             self._translated.add(ComposeLink(self._caller_at(address), sidecar.service, port))
 
     def _remember(self, sidecar: Sidecar) -> None:
-        """Save what a sidecar knows about outside calls and missed traffic, before it exits."""
+        """Save what the proxy's helper for a container has seen, before that helper exits.
+
+        That is the container's calls to outside servers, and any traffic that the proxy missed.
+        """
         self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
         self._record_translated(sidecar)
         if sidecar.has_missed:

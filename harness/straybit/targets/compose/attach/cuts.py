@@ -23,9 +23,9 @@ _NUMBERS = itertools.count()
 def cut_packets(
     sidecars: Sidecars, pairs: Pairs, *, rate: float = 1.0
 ) -> Iterator[Callable[[], int]]:
-    """Drop packets from the first to the second service of each pair, during the block.
+    """Drop the packets between pairs of services, by firewall rules, during a `with` block.
 
-    `rate` is the probability for each packet.
+    Each pair has a sender and a receiver. `rate` is the probability for each packet.
     `test` stands for every host that is not a service. Cuts may overlap.
     Yields a function that returns the number of dropped packets, also after the block.
     Raises FlipIdError for an unknown service, ProxyError and BackendError.
@@ -52,7 +52,10 @@ def _check_pairs(pairs: Pairs, services: Collection[str]) -> None:
 
 
 class _Cut:
-    """The firewall rules of one cut, which it keeps in all sidecars as a `SidecarFollower`."""
+    """The firewall rules of one partition or packet loss, kept up in all affected containers.
+
+    As a `SidecarFollower`, it also installs them in containers that start later.
+    """
 
     def __init__(self, sidecars: Sidecars, pairs: Pairs, rate: float) -> None:
         self._sidecars = sidecars
@@ -107,7 +110,7 @@ class _Cut:
         self._owners = dict(book.owners)
 
     def _other_ends(self, service: str) -> tuple[set[str], set[str]]:
-        """Return the senders and the receivers whose packets a service's sidecar drops."""
+        """Return the senders and the receivers whose packets a service's firewall must drop."""
         senders = {sender for sender, receiver in self._pairs if receiver == service}
         receivers = {receiver for sender, receiver in self._pairs if sender == service}
         if self._rate < 1:
@@ -115,7 +118,7 @@ class _Cut:
         return senders, receivers
 
     def _explain_leak(self, sidecar: Sidecar) -> str:
-        """Return why packets of a sidecar's container may have passed the cut, or ""."""
+        """Return why a container's packets may have got through a network partition, or ""."""
         service = sidecar.node
         senders, receivers = self._other_ends(service)
         others = senders | receivers

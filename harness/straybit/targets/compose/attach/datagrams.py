@@ -28,7 +28,7 @@ NO_CONNECTION = -1
 
 
 class DatagramTaps:
-    """A sampler of the datagrams between services, which also diverts them for toxics.
+    """Samples the UDP datagrams between services, and routes them to the proxy for faults.
 
     This is a `SidecarFollower`. Methods raise ProxyError.
     """
@@ -48,16 +48,16 @@ class DatagramTaps:
         self._started_at = time.monotonic()
 
     def seen(self) -> list[SeenDatagrams]:
-        """Return the kinds of datagrams that the samples have shown so far."""
+        """Return the kinds of UDP datagrams that sampling has seen between services so far."""
         return msgspec.convert(self._hub.ask("", "seen_datagrams"), list[SeenDatagrams])
 
     def recent_messages(self) -> list[CapturedMessage]:
-        """Return the messages in the latest samples."""
+        """Return the protocol messages in the most recently sampled UDP datagrams."""
         datagrams = self._hub.ask("", "recent_datagrams", 0.0)
         return [message for datagram in datagrams for message in self._read(*datagram)]
 
     def take_messages(self) -> list[CapturedMessage]:
-        """Return the datagrams sampled since the last call, each as one message.
+        """Return the UDP datagrams that were sampled since the last call, each as one message.
 
         That message includes the others that its datagram carries.
         """
@@ -98,7 +98,7 @@ class DatagramTaps:
         )
 
     def follow_toxics(self) -> None:
-        """Divert the datagrams of exactly those links whose toxics need them."""
+        """Route UDP datagrams through the proxy on exactly those links whose faults need that."""
         with self._sidecars.lock:
             if self._wanted:
                 for service in self._hub.ask("", "take_overrun"):
@@ -114,7 +114,10 @@ class DatagramTaps:
                     self._divert(sidecar)
 
     def refresh(self) -> None:
-        """Tap each new sidecar, and update the diversions after a change of addresses."""
+        """Start sampling the UDP datagrams of each new container.
+
+        Also update the rules that divert datagrams to the proxy, since addresses may have changed.
+        """
         try:
             self._sidecars.learn_link_local()
             self._hub.ask("", "name_senders", self._sidecars.book.owners, TEST)
@@ -127,7 +130,7 @@ class DatagramTaps:
             self.failure = str(error)
 
     def release(self, sidecar: Sidecar) -> None:
-        """Forget a sidecar whose container has exited."""
+        """Stop tracking the UDP datagrams of a container that has exited."""
         self._senders.pop(sidecar.name, None)
 
     def _tap(self, sidecar: Sidecar) -> None:

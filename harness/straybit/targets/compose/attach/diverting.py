@@ -20,21 +20,28 @@ from straybit_faults.toxics.transports import with_default_aim
 
 
 class KnownLinks(Protocol):
-    """The part of `ComposeLinks` that `DivertingServer` uses."""
+    """What the proxy's client must know about links: which a name means, and what they carry.
+
+    This is the part of `ComposeLinks` that `DivertingServer` uses.
+    """
 
     def link_set(self, link: str) -> LinkSet | None:
-        """Return the links that a name stands for; None for a real link or an unknown name."""
+        """Return the set of links that a name such as `GROUP:GROUP` stands for.
+
+        Return None for the name of a single link, or an unknown name.
+        """
 
     def survey(self) -> LinkSurvey:
-        """Return what the links have carried so far."""
+        """Return a summary of the ports, protocols and messages seen on each link so far."""
 
 
 class DivertingServer(ProxyServer):
-    """A proxy server that diverts exactly the datagrams that its toxics need.
+    """A client of the proxy that also routes UDP datagrams to it, where its faults need them.
 
-    The diversions are up to date whenever a call returns.
+    The routing is up to date whenever a call returns.
 
-    A toxic may be added to a name such as `peers:peers`. All its copies are listed under its name.
+    A fault (a toxic) may be added to a set of links, such as `peers:peers`.
+    All its copies are listed under its name.
     """
 
     def __init__(self, hub: HubConnection, taps: DatagramTaps, links: KnownLinks) -> None:
@@ -57,9 +64,10 @@ class DivertingServer(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """Add a toxic to a link, or to each link of a set.
+        """Add a fault (a toxic) to the proxy of a link, or of each link of a set.
 
-        The wire may be left out, and so may the aim of a toxic for UDP.
+        The attribute `wire`, which names the protocol, may be left out.
+        A fault for UDP need not say which messages it hits.
         """
         links = self._sets.get(proxy) or self._links.link_set(proxy)
         stream = options.setdefault("stream", "upstream")
@@ -94,7 +102,10 @@ class DivertingServer(ProxyServer):
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """Return the receipts of a link or a set of links. Each names its real link."""
+        """Return the receipts of the faults on a link, or on a set of links.
+
+        Each receipt names the single link on which its fault acted.
+        """
         links = self._sets.get(proxy or "")
         receipts = []
         for receipt in super().receipts(None if links else proxy, since=since):

@@ -36,7 +36,7 @@ Notice = Attached | IncomingRoute | Lost
 
 
 class HubContainer:
-    """The container of the hub, which is started without waiting for it.
+    """The container that runs the central proxy (the hub), started in the background.
 
     The hub exits when this object is closed, or when this process dies.
     """
@@ -55,7 +55,7 @@ class HubContainer:
         )
 
     def stop(self) -> None:
-        """Let the hub detach its sidecars, and wait until it has exited."""
+        """Make the central proxy detach from all containers, and wait until it has exited."""
         assert self.client.stdin is not None
         with suppress(OSError):
             self.client.stdin.close()
@@ -66,7 +66,7 @@ class HubContainer:
             self.client.wait()
 
     def close(self) -> None:
-        """Stop the hub, and release its output; safe to call twice."""
+        """Stop the central proxy's container, and close its output; safe to call twice."""
         self.stop()
         assert self.client.stdout is not None
         self.client.stdout.close()
@@ -74,8 +74,9 @@ class HubContainer:
 
 
 class HubConnection(ProxyServer):
-    """A client for the proxy's API of a hub, whose `container` it closes. Thread-safe.
+    """A thread-safe client of the central proxy (the hub), over its container's stdin and stdout.
 
+    Closing the client closes the `container`.
     `on_notice` is called on a separate thread, and must not wait for a call.
     """
 
@@ -93,14 +94,20 @@ class HubConnection(ProxyServer):
         self._reader.start()
 
     def await_start(self) -> None:
-        """Wait until the hub answers, and measure its clock. Raises ProxyError."""
+        """Wait until the central proxy answers, and measure the offset of its clock.
+
+        Raises ProxyError.
+        """
         self.ask("", "count", timeout_s=START_TIMEOUT_S)
         self.follow_clock()
 
     def ask(
         self, sidecar: str, method: str, *arguments: object, timeout_s: float = CALL_TIMEOUT_S
     ) -> Any:  # noqa: ANN401 - each method has its own result
-        """Call a method of a sidecar, or of the hub if `sidecar` is empty. Raises ProxyError."""
+        """Call a method in the central proxy's process, or in one of its helper containers.
+
+        `sidecar` names the helper, and is empty for the proxy itself. Raises ProxyError.
+        """
         call = HubCall(next(self._ids), sidecar, method, arguments)
         replies = self._waiting[call.id] = SimpleQueue()
         try:
@@ -119,18 +126,21 @@ class HubConnection(ProxyServer):
         return reply.result
 
     def require_working(self) -> None:
-        """Raise ProxySilentError if no more calls are possible."""
+        """Raise ProxySilentError if the connection to the central proxy has failed for good."""
         if self.failure:
             raise ProxySilentError(self.failure)
 
     def fail(self, reason: str) -> None:
-        """Make all calls fail, including those that are waiting. The first reason is kept."""
+        """Make all calls to the central proxy fail, including those that await a reply.
+
+        The first reason is kept.
+        """
         self.failure = self.failure or reason
         for id, replies in list(self._waiting.items()):
             replies.put(HubReply(id, error=self.failure))
 
     def close(self) -> None:
-        """Let the hub detach its sidecars, and wait until it has exited."""
+        """Make the central proxy detach from all containers, and wait until it has exited."""
         self.fail("the proxies were removed")
         self._container.stop()
         self._reader.join(EXIT_TIMEOUT_S)

@@ -18,8 +18,9 @@ class LinkUse:
         self._working: set[str] = set()
 
     def find_unused(self, links: Set[str]) -> list[str]:
-        """Return the links without a readable request on which most connections were closed.
+        """Return the links that seem broken: no request was seen, and most connections closed.
 
+        Only requests that the proxy could read count.
         Idle connections in a pool stay open, so they are no sign of trouble. Raises ProxyError.
         """
         doubtful = sorted(links - self._working)
@@ -38,7 +39,7 @@ class LinkUse:
 
 
 def _readable_connections(events: list[TrafficEvent], capture: Capture) -> set[int]:
-    """Return the connections that were opened after the last one that passed encrypted."""
+    """Return a link's connections that are newer than the last one the proxy could not decrypt."""
     encrypted = [sent.connection for sent in capture.messages if sent.kind in sent.protocol.opaque]
     last_encrypted = max(encrypted, default=-1)
     opened = (event.connection for event in events if event.event == "open")

@@ -16,8 +16,9 @@ from straybit.targets.compose.description.links import ComposeLink, outside_host
 
 
 class OutsideServers:
-    """Collects what the services have called. The callee of such a link is an address.
+    """Records the servers outside the application to which its services have connected.
 
+    Each is recorded as a link whose callee is an IP address.
     `may_damage` has the names, addresses and address ranges of the servers that are allowed.
     """
 
@@ -28,21 +29,21 @@ class OutsideServers:
         self._called: set[ComposeLink] = set()
 
     def record(self, sidecar: Sidecar, destinations: Mapping[str, int]) -> None:
-        """Record the addresses that one container has called, each with a port."""
+        """Record the IP addresses and ports to which one container has connected."""
         new = {
             ComposeLink(sidecar.service, address, port) for address, port in destinations.items()
         }
         self._called = self._called | new
 
     def links(self, sidecars: Sidecars) -> list[ComposeLink]:
-        """Return all links so far that leave the application."""
+        """Return the links from services to servers outside the application, as seen so far."""
         sidecars.update()
         for sidecar, destinations in sidecars.ask_each("destinations"):
             self.record(sidecar, destinations)
         return sorted(link for link in self._called if link.callee not in sidecars.addresses)
 
     def check(self, sidecars: Sidecars) -> None:
-        """Raise EngineError if a service has called an outside server that is not allowed."""
+        """Raise EngineError if a service has called a forbidden server outside the application."""
         refused = [link for link in self.links(sidecars) if not self._allows(link.callee)]
         if not refused:
             return
@@ -64,7 +65,10 @@ class OutsideServers:
         )
 
     def _name_switches(self, callers: Collection[str]) -> Iterator[str]:
-        """Yield advice on turning off the update checks of each known store among the callers."""
+        """Yield advice on how to keep stores from contacting their vendors, as for updates.
+
+        There is a line for each of the given services that is a known store with such a setting.
+        """
         application = self._application
         for summary in application.summaries("running"):
             details = application.inspect(summary.id)
@@ -89,7 +93,7 @@ class OutsideServers:
 def _resolve(
     sidecars: Sidecars, names: Iterable[str], links: Collection[ComposeLink]
 ) -> dict[str, str]:
-    """Look up host names as the callers of `links` do, and return them by address."""
+    """Resolve host names inside the containers that call on these links; map addresses to names."""
     callers = {link.caller for link in links}
     by_address: dict[str, str] = {}
     for name in names:

@@ -43,7 +43,7 @@ sys.exit(0 if reply else "it was closed without a reply")
 
 
 def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
-    """Return the doctor's finding on whether straybit can attach to a user's application."""
+    """Return the line of `straybit doctor` on whether the proxy can attach on this engine."""
     finding = partial(Finding, "compose", ATTACH_CHECK)
     try:
         limits = _try_attaching(engine, say)
@@ -62,9 +62,10 @@ def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
 
 
 def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
-    """Attach, send a connection through the proxy, and detach. Return what else does not work.
+    """Try attaching the proxy to a throwaway container, and send a connection through it.
 
-    Raises BackendError and ProxyError with what is missing.
+    Return a line for each optional feature, such as partitions, that does not work.
+    Raises BackendError and ProxyError, which say what is missing, if attaching itself fails.
     """
     image = proxy_image(engine, say)
     name = f"straybit-doctor-{secrets.token_hex(4)}"
@@ -87,7 +88,10 @@ def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
 
 
 def find_limits(sidecars: Sidecars, service: str) -> Iterator[str]:
-    """Try the rules that attaching itself does not need, and yield what does not work."""
+    """Yield a line for each optional network feature that does not work on this engine.
+
+    These are closing connections, partitions, and faults on UDP. Attaching needs none of them.
+    """
     if not all(answer for _, answer in sidecars.ask_each("can_close")):
         yield "the kernel cannot close connections, so their callers are restarted"
     try:

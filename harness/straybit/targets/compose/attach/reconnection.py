@@ -61,8 +61,9 @@ SERVICES_UNDO = "services"
 
 
 class Reconnection:
-    """The steps that get an application's test to pass after its connections were closed.
+    """Helps an application work again after attaching or detaching has closed its connections.
 
+    It repeats the user's test until that passes, and restarts services if it must.
     Call `begin` after attaching, and `end` to detach. Methods raise BackendError and ProxyError.
 
     If `was_running` is false, straybit has started the application and will stop it.
@@ -94,7 +95,10 @@ class Reconnection:
         self._arrange_revival((), jobs_may_finish=True)
 
     def begin(self) -> None:
-        """Get the test to pass with every connection behind the proxy. Raises FailingTestError."""
+        """Close the connections that bypass the proxy, and get the user's test to pass again.
+
+        Raises FailingTestError.
+        """
         self._await_first_pass()
         sidecars = self._attachment.sidecars
         self._servers = {one.container_id for one in sidecars if sidecars.listening(one)}
@@ -112,7 +116,10 @@ class Reconnection:
         self._services.forget_past()
 
     def excuses_failure(self) -> bool:
-        """Return whether a closed connection may explain a later failure; if so, recover."""
+        """Return whether a connection that straybit closed may explain a failure of the test.
+
+        If so, first get the user's test to pass again.
+        """
         if self._failures >= self._closed.total():
             return False
         self._failures += 1
@@ -125,8 +132,9 @@ class Reconnection:
     def reconnect(
         self, links: Collection[str], *, remove_cause: Callable[[], bool] = lambda: False
     ) -> None:
-        """Close the connections of links whose proxies have changed, and get the test to pass.
+        """Close the connections on the given links, and get the user's test to pass again.
 
+        This is for links whose proxies have changed.
         `remove_cause` is called after each failure. If it returns True, that one does not count.
         Raises FailingTestError.
         """
@@ -137,7 +145,7 @@ class Reconnection:
         self._services.forget_past()
 
     def await_stranded_jobs(self, say: Callable[[str], None]) -> None:
-        """Wait until brokers have delivered the jobs of failed runs again."""
+        """Wait until brokers have redelivered the messages that failed test runs left behind."""
         if self._failed_at is None:
             return
         messages = ComposeTraffic(self._attachment.server).exchange().messages
@@ -147,7 +155,7 @@ class Reconnection:
             LIVE.pause(wait_s)
 
     def end(self) -> None:
-        """Detach, and make sure that the application works as before."""
+        """Detach the proxies, and make sure that the application works as it did before."""
         if not self._was_running:
             self._attachment.close()
             return
@@ -194,7 +202,7 @@ class Reconnection:
     def _recover(
         self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool] = lambda: False
     ) -> None:
-        """Repeat the test until it passes steadily, and restart callers if it does not.
+        """Repeat the user's test until it passes steadily, and restart callers if it does not.
 
         `count_doubtful` returns how many dead connections may still be in pools.
         """
@@ -212,7 +220,7 @@ class Reconnection:
     def _repeat_test(
         self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool]
     ) -> str:
-        """Repeat the test until it passes steadily. Return its last failure, or "" on success."""
+        """Repeat the user's test until it passes steadily. Return its last failure, or ""."""
         passes = failures = 0
         failing_s = 0.0
         while passes < self._steady_runs(count_doubtful()):
@@ -238,7 +246,7 @@ class Reconnection:
         return ""
 
     def _are_servers_listening(self) -> bool:
-        """Return whether each service that listened at first listens again.
+        """Return whether each service that listened on a port at first is listening again.
 
         A restarted service may have no health check.
         """
@@ -255,7 +263,7 @@ class Reconnection:
         return min(max(STEADY_RUNS, 2 * doubtful), MAX_STEADY_RUNS)
 
     def _unreplaced(self) -> Counter[ComposeLink]:
-        """Count, by link, the closed connections that no new connection has replaced."""
+        """Count, by link, the connections that straybit has closed and no client has reopened."""
         if self._attachment.is_closed:
             return self._closed
         return self._closed - self._attachment.proxied()
@@ -264,7 +272,10 @@ class Reconnection:
         return self._unreplaced().total()
 
     def _suspects(self, restarted: Collection[str]) -> set[str]:
-        """Return the callers to restart next: first those that have not connected again."""
+        """Return the callers to restart next, if the test fails after connections were closed.
+
+        Those that have not connected again come first.
+        """
         for links in (self._unreplaced(), self._closed):
             callers = {name for name in _callers(links) if self._services.may_restart(name)}
             if untried := callers.difference(restarted):
@@ -295,7 +306,10 @@ class Reconnection:
     def _arrange_revival(
         self, restart: Collection[str], *, jobs_may_finish: bool = False, watch_s: float = WATCH_S
     ) -> None:
-        """Tell the guardian what to do for the services after the proxies are gone."""
+        """Register which services must be started or restarted once the proxies are gone.
+
+        The guardian, a helper process, does that even if straybit is killed.
+        """
         if not self._was_running:
             return
         services = self._services

@@ -38,8 +38,9 @@ MAX_STARTS_AT_ONCE = 8
 
 @dataclass(kw_only=True)
 class Sidecar:
-    """The sidecar for one start of a container. `started_at` is a Unix timestamp.
+    """A helper container (a sidecar) that redirects one running container's traffic to the proxy.
 
+    Each start of a container gets a new one. `started_at` is that start, as a Unix timestamp.
     `has_missed` means that the service may have accepted connections before it was attached.
     `was_late` means the same, but stays true when those have been closed.
     """
@@ -57,25 +58,29 @@ class Sidecar:
 
 
 class SidecarFollower(Protocol):
-    """An object that keeps rules in the sidecars, and is told when these change.
+    """An object that keeps network rules in containers, and is told when these start or exit.
 
-    Its methods are called while `Sidecars.lock` is held.
+    It keeps the rules through their sidecars. Its methods are called while `Sidecars.lock` is held.
     """
 
     def refresh(self) -> None:
-        """React to a new sidecar, or to a container's changed address."""
+        """Update the network rules after a container has started, or has changed its address."""
 
     def release(self, sidecar: Sidecar) -> None:
-        """Handle a sidecar whose container has exited, while it still answers."""
+        """Clean up the network rules of a container that has exited.
+
+        The container's sidecar still answers.
+        """
 
 
 class Sidecars:
-    """Runs the hub and the sidecars of an application. Methods raise BackendError and ProxyError.
+    """Runs the central proxy, and a helper container (a sidecar) for each running container.
 
+    The proxy is called the hub. Pass a `hub` that was started earlier, or else it is started now.
     `on_route` is called on a separate thread for each route whose link the hub does not know.
     `on_release` is called with each sidecar whose container has exited, while it still answers.
     With `names_replicas`, each replica is a node. Otherwise a node is a whole service.
-    Pass a `hub` that was started earlier, or else it is started now.
+    Methods raise BackendError and ProxyError.
     """
 
     def __init__(
@@ -116,7 +121,7 @@ class Sidecars:
         return iter(list(self._sidecars.values()))
 
     def start(self) -> None:
-        """Attach to the running containers, and to all that start later.
+        """Attach the proxy to the running containers, and to all that start later.
 
         Raises CannotAttachError.
         """
@@ -138,7 +143,7 @@ class Sidecars:
         self._start_thread(self._follow_events)
 
     def close(self) -> None:
-        """Detach from all containers."""
+        """Detach the proxy from all containers."""
         self.hub.close()
         self._routes.put(None)
         if self._events is not None:
@@ -149,12 +154,12 @@ class Sidecars:
             pass  # the SDK releases the socket only at the end of the stream
 
     def ask_each(self, method: str, *arguments: object) -> list[tuple[Sidecar, Any]]:
-        """Call a method of each sidecar, and return the results."""
+        """Call a method in each of the proxy's helper containers, and return the results."""
         with self.lock:
             return [(sidecar, self.hub.ask(sidecar.name, method, *arguments)) for sidecar in self]
 
     def node_in(self, summary: ContainerSummary) -> str:
-        """Return the node of a container, or an empty string if it belongs to no service."""
+        """Return the name of the node that a container runs, or "" if it belongs to no service."""
         name = summary.labels.get(SUBSTITUTES, summary.name)
         node = self._nodes.get(name) or self._application.service_in(summary)
         return node or service_of_hook(summary)
@@ -166,7 +171,10 @@ class Sidecars:
         return []
 
     def update(self) -> None:
-        """Replace the sidecars of containers that have exited, restarted or started."""
+        """Start a proxy helper for each newly started container, and remove outdated ones.
+
+        A helper (a sidecar) is outdated once its container has exited or restarted.
+        """
         with self.lock:
             wanted = {sidecar.name: sidecar for sidecar in self._wanted()}
             for sidecar in self:
@@ -186,14 +194,17 @@ class Sidecars:
                     follower.refresh()
 
     def learn_link_local(self) -> None:
-        """Add the link-local addresses of the containers to `book`."""
+        """Record the link-local IP addresses of the containers in the map of addresses."""
         for sidecar, addresses in self.ask_each("link_local"):
             self.book.assign_link_local(sidecar.node, addresses)
 
     # -- which containers need one -----------------------------------------------------------------
 
     def _wanted(self) -> Iterator[Sidecar]:
-        """Yield a sidecar for each running service that has a network namespace of its own."""
+        """Yield a record of the proxy helper that each running container should have.
+
+        Only containers of services with a network namespace of their own get one.
+        """
         for summary in self._application.members():
             is_over = summary.state in ("exited", "dead")
             details = None if is_over else self._application.inspect(summary.id)
@@ -287,7 +298,7 @@ class Sidecars:
         raise EngineError("the Docker engine no longer reports events")
 
     def _start_thread(self, work: Callable[[], None]) -> None:
-        """Start a thread whose failure makes all later calls to the hub fail."""
+        """Start a background thread whose failure makes all later calls to the proxy fail."""
 
         def run() -> None:
             try:
@@ -308,7 +319,10 @@ def _is_running(details: ContainerDetails) -> bool:
 
 
 def _name_of(details: ContainerDetails) -> str:
-    """Return a name for the current start of a container, which has a namespace of its own."""
+    """Return a name for a container that changes each time it starts.
+
+    Each start has a network namespace of its own.
+    """
     return f"{details.id[:12]}@{details.state.started_at}"
 
 

@@ -16,7 +16,10 @@ MAX_REDELIVERY_S = 120.0
 
 
 def time_until_redelivery(messages: Iterable[CapturedMessage], *, failed_ago_s: float) -> float:
-    """Return the seconds until brokers have delivered the jobs of a failed run again."""
+    """Return the seconds until brokers will have redelivered what a failed test run left behind.
+
+    Those are the messages that went to a closed connection, and were never acknowledged.
+    """
     timeouts = (message.protocol.redelivery_s(message) or 0.0 for message in messages)
     longest_s = max((seconds for seconds in timeouts if seconds <= MAX_REDELIVERY_S), default=0.0)
     return max(0.0, longest_s - failed_ago_s)

@@ -31,7 +31,7 @@ _NO_REQUESTS = "its connections were closed before any request"
 
 
 class TlsMode(Enum):
-    """Where TLS is ended: nowhere, before the services in `tls`, or wherever it works."""
+    """Where the proxies decrypt TLS: nowhere, for the services in `tls`, or wherever it works."""
 
     NONE = auto()
     NAMED = auto()
@@ -39,12 +39,15 @@ class TlsMode(Enum):
 
     @property
     def ends_tls(self) -> bool:
-        """Whether this mode lets the proxies end TLS on any link."""
+        """Whether this TLS mode lets the proxies decrypt the traffic of any link."""
         return self is not TlsMode.NONE
 
 
 class TlsEnding:
-    """Ends TLS in an attached application. Methods raise BackendError, ProxyError, TargetError."""
+    """Makes the attached proxies terminate TLS, so that they can read an application's traffic.
+
+    Methods raise BackendError, ProxyError and TargetError.
+    """
 
     def __init__(
         self,
@@ -66,7 +69,10 @@ class TlsEnding:
         self._refused: set[str] = set()
 
     def begin(self) -> None:
-        """End TLS, and get the test to pass; this includes `Reconnection.begin`."""
+        """Make the proxies terminate TLS, and get the user's test to pass with that.
+
+        This includes `Reconnection.begin`.
+        """
         for service, settings in self._named.items():
             pem = read_pem(self._services, service, settings)
             certificate = "its own certificate" if pem else "a throwaway certificate"
@@ -83,15 +89,15 @@ class TlsEnding:
         self.adjust()
 
     def links(self) -> frozenset[str]:
-        """Return the links that are read inside TLS."""
+        """Return the links on which the proxy decrypts TLS and reads the traffic."""
         statuses = self._hub.tls_statuses().items()
         return frozenset(link for link, status in statuses if status.ended and not status.refusal)
 
     def adjust(self) -> bool:
-        """Decide for each link whether to end its TLS, from the traffic so far.
+        """Decide for each link whether the proxy should decrypt its TLS, from the traffic so far.
 
-        Return whether a link has changed, which outdates a baseline. Each link changes at most
-        twice.
+        Return whether a link has changed, which outdates a baseline.
+        Each link changes at most twice.
         """
         if self._mode is not TlsMode.ALL and not self._named:
             return False
@@ -110,7 +116,10 @@ class TlsEnding:
         return before != (len(self._tried), len(self._refused))
 
     def excuses_failure(self) -> bool:
-        """Return whether ended TLS may explain a failed baseline run; if so, let it pass unread."""
+        """Return whether decrypting TLS in the proxy may explain a failed baseline run.
+
+        If so, stop decrypting the suspected links.
+        """
         if not (self._tried or self._named):
             return False
         suspects = self._find_refusals()
@@ -141,7 +150,7 @@ class TlsEnding:
             self._reconnection.reconnect([link])
 
     def _find_refusals(self) -> list[str]:
-        """Give up the links on which ending TLS has turned out not to work, and return them."""
+        """Stop decrypting TLS on the links where that has turned out not to work; return them."""
         statuses = self._hub.tls_statuses()
         reasons = {link: status.refusal for link, status in statuses.items() if status.refusal}
         if self._mode is TlsMode.ALL:  # in a cluster, a link may be idle until a trial

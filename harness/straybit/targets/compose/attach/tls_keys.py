@@ -18,7 +18,7 @@ _NOT_A_FILE = 0x8F28_0000  # ModeType of Go's io/fs, which the engine reports
 
 
 def read_pem(services: ComposeServices, service: str, settings: TlsSettings) -> bytes:
-    """Return a service's certificate and key as PEM, or no bytes if none are named.
+    """Return a service's TLS certificate and key as PEM, or no bytes if the user names none.
 
     Raises TargetError.
     """

@@ -28,13 +28,14 @@ MAX_MESSAGES_KEPT = 100
 
 
 class ComposeLinks(AttachedLinks):
-    """The links of a compose application, with what their traffic has shown.
+    """The links of a compose application, with the protocols and messages seen on each.
 
-    This implements `Links` and `AttachedLinks`. Call `learn` after the baseline. Methods raise
-    ProxyError.
+    This implements `Links` and `AttachedLinks`. Call `learn` after the baseline.
+    Methods raise ProxyError.
 
     Toxics must be added through `self.server`, so that they reach datagrams.
-    The fallback has no datagrams, no groups, and no links that the compose file does not show.
+    Where straybit cannot attach, there are no datagrams and no groups.
+    There are then also no links that the compose file does not show.
     """
 
     def __init__(self, proxies: ApplicationProxies, server: ProxyServer, names: NodeNames) -> None:
@@ -53,7 +54,7 @@ class ComposeLinks(AttachedLinks):
             self.server = DivertingServer(proxies.sidecars.hub, self._taps, self)
 
     def learn(self, messages: Iterable[CapturedMessage]) -> None:
-        """Remember the messages of the baseline runs, and create the links not used yet."""
+        """Remember the messages of the baseline runs, and add the unused links to the proxy."""
         for message in messages:
             self._baseline_wires[message.link] = [message.wire]
             self._baseline_messages[message.link, message.kind].append(message)
@@ -62,7 +63,10 @@ class ComposeLinks(AttachedLinks):
             self._taps.await_samples()
 
     def observe(self, link: str) -> None:
-        """Record the connections of a link until `reset`. `ALL_LINKS` replaces all others."""
+        """Make the proxy record the traffic of a link, until `reset` is called.
+
+        The name `ALL_LINKS` replaces all single links.
+        """
         if self.observed & {link, ALL_LINKS}:
             return
         streams = list(STREAMS.values())
@@ -77,7 +81,7 @@ class ComposeLinks(AttachedLinks):
         self.observed.add(link)
 
     def reset(self) -> None:
-        """Remove all toxics."""
+        """Remove all faults and recording rules from the proxies of all links."""
         self.server.reset()
         self.observed.clear()
 
@@ -90,9 +94,9 @@ class ComposeLinks(AttachedLinks):
         return [link for link in self.survey().connections if TEST not in link_nodes(link)]
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
-        """Return the wire of each link that was used, or that the compose file suggests.
+        """Return the protocol of each link that was used, or that the compose file suggests.
 
-        With `caller`, return instead that caller's links to all services.
+        With `caller`, return instead the protocols of that caller's links to all services.
         """
         survey = self.survey()
         if caller is None:
@@ -104,7 +108,10 @@ class ComposeLinks(AttachedLinks):
         return {link: survey.wire(link) for link in links}
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the wire that reads this kind of message on a link. Raises FlipIdError."""
+        """Return the name of the protocol to which a kind of message on a link belongs.
+
+        Raises FlipIdError.
+        """
         if self._attachment is None and kind == DATAGRAM:
             raise FlipIdError(
                 "a fault on datagrams needs proxies that are attached to the containers, "
@@ -132,16 +139,19 @@ class ComposeLinks(AttachedLinks):
         return suggest_flip(missed, self.seen_messages(), self.survey())
 
     def seen_messages(self) -> list[CapturedMessage]:
-        """Return messages of the baseline runs, and those in the latest datagrams."""
+        """Return the messages seen in the baseline runs, and in the latest UDP samples."""
         in_datagrams = [] if self._attachment is None else self._taps.recent_messages()
         return list(chain(*self._baseline_messages.values(), in_datagrams))
 
     def owners(self) -> Sequence[str]:
-        """Return no owners, because messages can be about any service."""
+        """Return no service names to check a flip's field against, so that any name is allowed.
+
+        A field may begin with the name of a service, and messages can be about any service.
+        """
         return ()
 
     def survey(self) -> LinkSurvey:
-        """Return what the links have carried so far."""
+        """Return a summary of the ports, protocols and messages seen on each link so far."""
         kinds: dict[str, set[str]] = {}
         for link, kind in self._baseline_messages:
             kinds.setdefault(link, set()).add(kind)

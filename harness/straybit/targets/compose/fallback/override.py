@@ -46,7 +46,10 @@ JSON is YAML, but has no such tags.
 
 
 class Override(msgspec.Struct, frozen=True):
-    """A compose file, the services of its proxies, and the services that must be recreated."""
+    """An extra compose file that puts proxies between the services of an application.
+
+    `proxies` are the services that it adds, and `changed` those that must be recreated.
+    """
 
     text: str
     proxies: tuple[str, ...]
@@ -54,7 +57,7 @@ class Override(msgspec.Struct, frozen=True):
 
 
 class _Proxy(msgspec.Struct):
-    """A proxy of one caller.
+    """A proxy, added as a compose service, that carries the connections of one calling service.
 
     `doors` has the callee, its port and the name of the link, by the port on which it listens.
     """
@@ -73,7 +76,7 @@ def build_override(
     keepers: Collection[str] = (),
     labels: Mapping[str, str] = {},
 ) -> Override:
-    """Return what to add to `model` so that proxies carry `links` and all published ports.
+    """Build an extra compose file that routes `links` and all published ports through proxies.
 
     `exposed` has the ports that the images expose.
     `keepers` are services that keep data; they are only created again if they call another service.
@@ -141,7 +144,10 @@ def build_override(
 def _proxy_for(
     proxies: dict[str, _Proxy], caller: str, ports: Collection[int]
 ) -> tuple[str, _Proxy]:
-    """Return the first proxy of a caller that has these ports free, and the name of its service."""
+    """Find or add a proxy for a calling service that can still listen on the given ports.
+
+    Return the name of the proxy's compose service, and the proxy.
+    """
     number, name = 1, f"{OURS}-{caller}"
     while name in proxies and not proxies[name].doors.keys().isdisjoint(ports):
         number += 1
@@ -150,12 +156,12 @@ def _proxy_for(
 
 
 def _is_fixed(port: Mapping[str, Any]) -> bool:
-    """Return whether a port is published at a certain TCP port, which a test may know."""
+    """Return whether a compose `ports` entry publishes a fixed TCP port, which a test may know."""
     return port.get("protocol", "tcp") == "tcp" and str(port.get("published") or "").isdigit()
 
 
 def _bodies(proxy: _Proxy) -> str:
-    """Return the links of a proxy, as its API describes them."""
+    """Return the JSON configuration of a proxy's links, in the format of the proxy's API."""
     rest = {"wire": "auto", "toxics": OBSERVE}
     return json.dumps(
         [

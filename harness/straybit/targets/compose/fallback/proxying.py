@@ -34,9 +34,10 @@ from straybit_faults.client import ProxyServer
 
 @dataclass(frozen=True)
 class FallbackProxies:
-    """The proxies of the fallback, which run as services of the application.
+    """Proxies that run as extra compose services, for engines on which straybit cannot attach.
 
-    This implements `ApplicationProxies`. A restart of another service leaves no gap.
+    This implements `ApplicationProxies`.
+    No connection can bypass them, even after a restart of another service.
     """
 
     server: ProxyServer
@@ -46,7 +47,7 @@ class FallbackProxies:
     aims_at_paths = False  # the image may be that of 0.3
 
     def callers(self) -> Sequence[str]:
-        """Return the services that were created again behind proxies."""
+        """Return the services that were recreated so that their connections pass a proxy."""
         return self.recreated
 
     def unproxied_links(self) -> list[ComposeLink]:
@@ -54,11 +55,14 @@ class FallbackProxies:
         return sorted(self.application.connections())
 
     def check_outside(self) -> None:
-        """Raise EngineError if a service is connected to an outside server that is not allowed."""
+        """Raise EngineError if a service uses a forbidden server outside the application."""
         check_connections(self.application, self.allowlist)
 
     def close_gaps(self) -> Sequence[str]:
-        """Return no services, since no connection can bypass these proxies after a restart."""
+        """Return no services that bypass the proxies, since that cannot happen here.
+
+        These proxies are compose services, so no connection escapes them after a restart.
+        """
         return ()
 
     bypassing_callers = gaps = close_gaps
@@ -74,8 +78,9 @@ def recreate_behind_proxies(
     say: Callable[[str], None],
     was_running: bool,
 ) -> FallbackProxies:
-    """Route the known links through proxies, until `guardian` is closed.
+    """Recreate an application's services so that their connections pass through proxies.
 
+    This lasts until the `guardian`, which undoes it, is closed.
     Raises EngineError and TargetError, before any change if that could lose something.
     """
     allowlist = HostAllowlist(description.may_damage)
@@ -120,7 +125,7 @@ def _insert_proxies(
     say: Callable[[str], None],
     was_running: bool,
 ) -> ProxyServers:
-    """Stop the services that change, start the proxies, and recreate those services."""
+    """Start the proxies of a compose override, and recreate the services that use them."""
     running = application.summaries("running")
     services = {summary.name: application.service_in(summary) for summary in running}
     replicas = Counter(services.values())

@@ -18,7 +18,10 @@ CONFIG_HASH = "com.docker.compose.config-hash"
 
 
 def check_settings(application: Application, allowlist: HostAllowlist) -> None:
-    """Raise EngineError if the engine is unsuitable, or if settings name external servers."""
+    """Raise EngineError if proxies cannot safely be added to an application as compose services.
+
+    That is so if the engine is unsuitable, or settings name outside servers that are not allowed.
+    """
     if reason := explain_no_proxies(application.engine):
         raise EngineError(reason)
     _require_allowed(outside_hosts(application.model), allowlist)
@@ -38,7 +41,7 @@ def check_connections(application: Application, allowlist: HostAllowlist) -> Non
 def check_recreation(
     application: Application, services: Collection[str], may_restart: Collection[str]
 ) -> None:
-    """Raise EngineError if creating one of these services again could change or lose something."""
+    """Raise EngineError if recreating a service's container could change settings or lose data."""
     output = application.ask_compose("config", f"--hash={','.join(services)}")
     hashes = dict(line.split() for line in output.splitlines() if line)
     for summary in application.summaries("running"):
@@ -60,7 +63,10 @@ def check_recreation(
 
 
 def _require_secrets(application: Application, services: Collection[str]) -> None:
-    """Raise EngineError if a secret comes from a variable that is not set. Hashes omit secrets."""
+    """Raise EngineError if a compose secret comes from an environment variable that is not set.
+
+    Compose's hash of a service's settings omits secrets, and so cannot show that.
+    """
     model = application.model
     in_env_file = dict(read_env_file(application.files[0].parent / ".env"))
     for name in services:

@@ -51,9 +51,9 @@ class ProxyServers(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """Add a toxic, without the attribute `decoded`.
+        """Add a fault (a toxic) to a link's proxy, without the attribute `decoded`.
 
-        The image may be that of 0.3, which only finds a text as it is.
+        The proxy's image may be that of straybit 0.3, which only finds a text that is not encoded.
         """
         known = {name: value for name, value in attributes.items() if name != "decoded"}
         return super().add_toxic(proxy, kind, known, **options)
@@ -70,7 +70,7 @@ class ProxyServers(ProxyServer):
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """Return the receipts of all servers, numbered in the order of their first fetch."""
+        """Return the receipts of all proxies, numbered in the order of their first fetch."""
         servers = [self._owners[proxy]] if proxy in self._owners else self._servers
         numbers = self._receipt_numbers
         receipts = []
@@ -84,7 +84,10 @@ class ProxyServers(ProxyServer):
     def traffic(
         self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
     ) -> ObservedTraffic:
-        """Return the events since the last call, numbered from `since` on."""
+        """Return the traffic that all proxies have recorded since the last call.
+
+        Its events are numbered from `since` on.
+        """
         if remove is not None:
             self.remove_toxic(*remove)
         events: list[TrafficEvent] = []

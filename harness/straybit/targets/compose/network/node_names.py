@@ -17,12 +17,15 @@ ALL_LINKS = "*:*"
 
 
 def node_of(container: str, containers: Collection[str]) -> str:
-    """Return the node of a container. The first container has the name of its service."""
+    """Return the node name for a container, such as `web#1` for the first of several replicas.
+
+    As a container, that first replica has the plain name of its service.
+    """
     return f"{container}#1" if f"{container}#2" in containers else container
 
 
 def container_of(node: str) -> str:
-    """Return the container of a node."""
+    """Return the container name for a node, such as `web` for the first replica `web#1`."""
     return node.removesuffix("#1")
 
 
@@ -49,11 +52,17 @@ class NodeNames:
         return min(groups, key=lambda name: len(self.members(name)), default=None)
 
     def is_by_role(self, link: str) -> bool:
-        """Return whether an end of a link is a group, on any port; see `LinkSet`."""
+        """Return whether a link's name has a group of nodes at one end, and no port.
+
+        See `LinkSet`.
+        """
         return PORT_SEPARATOR not in link and any(end in self.groups for end in link_nodes(link))
 
     def link_set(self, link: str) -> LinkSet | None:
-        """Return the links that a name stands for, or None if it can only be one link's own."""
+        """Return the set of links that a name such as `GROUP:GROUP` stands for.
+
+        Return None if the name can only be that of a single link.
+        """
         if link == ALL_LINKS:
             return LinkSet(frozenset(self.nodes), frozenset(self.nodes), by_role=True)
         caller, _, end = link.partition(":")

@@ -19,14 +19,17 @@ from straybit_faults.wire import Direction, FieldClass
 
 
 class _Route(NamedTuple):
-    """A link and a direction, by a name that stays right when roles move."""
+    """The link and direction of a suggested flip, named to stay valid if the leader changes."""
 
     link: Link
     direction: Direction
 
 
 def suggest_flip(missed: Flip, messages: Sequence[CapturedMessage], survey: LinkSurvey) -> str:
-    """Return a sentence with a flip to use instead of one that missed, or an empty string."""
+    """Suggest a flip that fits the traffic seen so far, for one that matched no message.
+
+    Return a sentence, or an empty string.
+    """
     own_links = survey.real_links(str(missed.link))
     matching = [message for message in messages if _would_hit(missed, message)]
     routes = Counter(_route_of(message, survey) for message in _nearest(matching, own_links))
@@ -47,8 +50,9 @@ def frequent_flips(
     *,
     min_span_s: float = 0.0,
 ) -> Iterator[Flip]:
-    """Yield a flip in a field of this class for each sort of message, the most frequent first.
+    """Yield a flip for each sort of recorded message, starting with the most frequent sort.
 
+    Each flip changes a field of the given class, such as the payload.
     A sort only counts if its first and its last message are `min_span_s` apart.
     """
     sorts: dict[tuple[_Route, str, str | None], list[CapturedMessage]] = defaultdict(list)
@@ -67,7 +71,7 @@ def frequent_flips(
 
 
 def as_source(flip: Flip) -> str:
-    """Return the source code of the call that makes a flip or a toxic."""
+    """Return the Python call, such as `BitFlip(...)`, with which a test creates a given flip."""
     call = f'BitFlip("{flip.link}"'
     options: dict[str, object] = {}
     match flip.aim:
@@ -99,7 +103,7 @@ def _as_literal(text: str) -> str | int:
 
 
 def _would_hit(flip: Flip, message: CapturedMessage) -> bool:
-    """Return whether a flip would change a message, if that came on its link."""
+    """Return whether a flip would change a recorded message, if it came on the flip's link."""
     aim = flip.aim
     if isinstance(aim, FieldAim):
         return _is_named(message, aim.kind, aim.identity) and message.field(aim.field) is not None
@@ -125,7 +129,10 @@ def _has_text(message: CapturedMessage, text: str, *, is_decoded: bool) -> bool:
 def _nearest(
     messages: Sequence[CapturedMessage], links: Sequence[str]
 ) -> Sequence[CapturedMessage]:
-    """Return the messages between the ends of `links`, or else between any nodes, or else all."""
+    """Narrow recorded messages down to those most relevant to the given links.
+
+    Prefer those between the ends of these links, then those between any nodes, and then all.
+    """
     ends = {node for link in links for node in link_nodes(link)}
     between_ends = [message for message in messages if ends.issuperset(link_nodes(message.link))]
     between_nodes = [message for message in messages if TEST not in link_nodes(message.link)]
@@ -144,6 +151,9 @@ def _route_of(message: CapturedMessage, survey: LinkSurvey) -> _Route:
 
 
 def _field_names(message: CapturedMessage, field_class: FieldClass) -> list[str]:
-    """Return the names of the fields of a class that are not empty, the largest first."""
+    """Return the names of a message's fields of one class, such as payload, the largest first.
+
+    Empty fields are left out.
+    """
     fields = sorted(message.fields, key=message.size_of, reverse=True)
     return [field.name for field in fields if field.cls is field_class and message.size_of(field)]

@@ -32,7 +32,7 @@ _PASSED_BY: dict[str, str] = {
 
 @dataclass(frozen=True, kw_only=True)
 class LinkSurvey:
-    """What is known about all links at one moment."""
+    """A summary of the ports, protocols and kinds of messages seen on an application's links."""
 
     ports: Mapping[str, int]
     """The TCP port of each link that can get toxics; 0 if it has none yet."""
@@ -46,14 +46,17 @@ class LinkSurvey:
     names: NodeNames = field(default_factory=NodeNames)
 
     def real_links(self, link: str) -> list[str]:
-        """Return the existing links that a name such as `peers:peers` stands for, or the name."""
+        """Expand the name of a set of links, such as `peers:peers`, to the links that exist.
+
+        Any other name is returned unchanged, as the only item.
+        """
         links = self.names.link_set(link)
         if links is None:
             return [link]
         return [real for real, port in self.ports.items() if links.directions(real, port)] or [link]
 
     def used(self) -> list[str]:
-        """Return the links that have carried traffic that toxics can reach."""
+        """Return the links that have carried traffic to which the proxy can apply faults."""
         with_datagrams = {
             link_name(seen.sender, seen.receiver) for seen in self.datagrams if seen.kinds
         }
@@ -62,12 +65,18 @@ class LinkSurvey:
     # -- wires -------------------------------------------------------------------------------------
 
     def wire(self, link: str) -> str:
-        """Return a link's main wire. For an unused link, go by what others send to its callee."""
+        """Return the name of a link's main protocol.
+
+        For an unused link, go by what other services send to its callee.
+        """
         wires = self._own_wires(link) or self._callee_wires(link) or [UNKNOWN]
         return next((wire for wire in wires if wire not in (UNKNOWN, DATAGRAM)), wires[0])
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the most likely wire with this kind of message, or else the link's main wire."""
+        """Return the most likely protocol on a link that has the given kind of message.
+
+        If there is none, return the link's main protocol.
+        """
         seen = [*self._own_wires(link), *self._callee_wires(link)]
         possible = [DATAGRAM, UNKNOWN]
         if DATAGRAM in seen or not seen:  # encrypted datagrams cannot be recognised
@@ -128,7 +137,7 @@ class LinkSurvey:
     def describe_untouched(
         self, link: str, kind: str, direction: Direction, attributes: Mapping[str, Any]
     ) -> str:
-        """Return a sentence on the traffic that a toxic cannot reach, or an empty string."""
+        """Return a sentence on the traffic of a link that a proxy fault cannot reach, or ""."""
         if "message" in attributes:
             attributes = {"wire": self.wire_for(link, attributes["message"]), **attributes}
         toxic = _outline(kind, attributes)
@@ -169,12 +178,12 @@ class LinkSurvey:
 
 
 def is_only_for_datagrams(kind: str, attributes: Mapping[str, Any]) -> bool:
-    """Return whether a toxic does nothing on a link without datagrams."""
+    """Return whether a proxy fault (a toxic) acts only on UDP datagrams, and never on TCP."""
     return not acts_on_connections(_outline(kind, attributes))
 
 
 def _outline(kind: str, attributes: Mapping[str, Any]) -> Toxic:
-    """Return a toxic with only the attributes that decide whether it acts on TCP or UDP."""
+    """Return a proxy fault with only the attributes that decide whether it acts on TCP or UDP."""
     record = TOXICS.get(kind, Toxic)
     if not issubclass(record, Content):
         return record()

@@ -44,7 +44,7 @@ def link_nodes(link: str) -> tuple[str, str]:
 
 
 def without_port(end: str) -> str:
-    """Return the service at one end of a link, such as `broker` for `broker..15672`."""
+    """Remove the port from one end of a link's name, so that `broker..15672` becomes `broker`."""
     return end.partition(PORT_SEPARATOR)[0]
 
 
@@ -55,7 +55,7 @@ def sender_and_receiver(link: str, direction: Direction) -> tuple[str, str]:
 
 
 def names_tcp_port(link: str) -> bool:
-    """Return whether a link has only the connections to one port, and so no datagrams."""
+    """Return whether a link's name ends in a TCP port, so that it includes no UDP datagrams."""
     return link.partition(PORT_SEPARATOR)[2].isdecimal()
 
 
@@ -66,7 +66,7 @@ def ends_of(message: CapturedMessage) -> tuple[str, str]:
 
 
 class ComposeTraffic:
-    """Captures the messages that pass a proxy server, and arms one flip at a time."""
+    """Captures the messages that pass a proxy server, and makes it apply one flip at a time."""
 
     def __init__(self, server: ProxyServer) -> None:
         self._links = ProxyLinks((server.host, server.port))
@@ -85,9 +85,10 @@ class ComposeTraffic:
         return self.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
 
     def exchange(self) -> Capture:
-        """Wait until the links are quiet, and return everything since the last call.
+        """Wait until the links are quiet, and return the traffic recorded since the last call.
 
-        An armed flip is removed. Raises ProxyError, also if the engine's clock has jumped.
+        A flip that is still waiting is removed.
+        Raises ProxyError, also if the engine's clock has jumped.
         """
         is_armed = self._links.armed is not None
         if is_armed and not self._links.has_fired():
@@ -100,7 +101,7 @@ class ComposeTraffic:
         return self._links.read(events)
 
     def _check_clock(self) -> None:
-        """Raise ProxyError if the engine's clock has jumped.
+        """Raise ProxyError if the clock of the container engine's machine has jumped.
 
         A jump can hide log lines and exits, or cause timeouts.
         """
@@ -121,5 +122,8 @@ class ComposeTraffic:
         return events
 
     def arm(self, like: CapturedMessage, aim: Mapping[str, Any]) -> None:
-        """Add a `bitflip` with these attributes, on the link and in the direction of a message."""
+        """Make the proxy flip a bit on the link, and in the direction, of a recorded message.
+
+        `aim` has the attributes of the `bitflip` toxic.
+        """
         self._links.arm_at(like.link, like.direction, aim)

@@ -21,7 +21,10 @@ _DESTINATION = re.compile(r"dst=(\S+) sport=\d+ dport=(\d+)")
 
 
 class DatagramLink(NamedTuple):
-    """Datagrams from the service `caller` to a port of `callee`; 0 stands for ephemeral ports."""
+    """A flow of UDP datagrams from the service `caller` to a port of the service `callee`.
+
+    Port 0 stands for ephemeral ports.
+    """
 
     caller: str
     callee: str
@@ -32,7 +35,7 @@ class DatagramLink(NamedTuple):
 
 
 def describe_samples(samples: Iterable[SeenDatagrams]) -> dict[DatagramLink, str]:
-    """Return the links that attached proxies have seen, each with what it carries."""
+    """Return the UDP flows between services that sampling has seen, each with its protocols."""
     descriptions = {}
     for seen in samples:
         wires = ", ".join(sorted(seen.kinds.keys() - {DATAGRAM}))
@@ -45,7 +48,7 @@ def describe_samples(samples: Iterable[SeenDatagrams]) -> dict[DatagramLink, str
 
 
 def watch_datagrams(application: Application) -> tuple[set[DatagramLink], set[str]]:
-    """Return the links that the kernel's tables show, and the services that have a UDP port.
+    """Return the UDP flows that the containers' kernel tables show, and who listens on UDP.
 
     The tables have connected sockets. They have other recent datagrams only if the kernel
     lists tracked flows, and the service runs as root.
@@ -75,7 +78,7 @@ def watch_datagrams(application: Application) -> tuple[set[DatagramLink], set[st
 
 
 def find_destinations(tables: str) -> Iterator[tuple[str, int]]:
-    """Yield the addresses and ports to which datagrams go, by tables of sockets and of flows."""
+    """Yield the destinations of UDP datagrams, from the kernel's socket and conntrack tables."""
     for sock in parse_sockets(tables):
         if sock.peer_port:
             yield sock.peer, sock.peer_port

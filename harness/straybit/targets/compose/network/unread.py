@@ -12,7 +12,7 @@ from straybit.targets.compose.network.traffic import link_ends
 
 
 def describe_unread(unread: Iterable[Unread]) -> list[str]:
-    """Return a sentence for each kind of traffic that was not read."""
+    """Return a sentence for each kind of traffic that the proxy could not read."""
     sentences = []
     for traffic in unread:
         caller, callee = link_ends(traffic.link)
