@@ -48,13 +48,13 @@ class DrillCommands:
         self._engine = services.application.engine
 
     def run(self, key: str, commands: Mapping[str, str]) -> str:
-        """Run each container's command in turn, and return the first failure or ""."""
+        """Run backup or restore commands, each in its container. Return the first failure or ""."""
         return _first_failure(self._prepare(key, commands))
 
     def start(self, key: str, commands: Mapping[str, str]) -> Future[str]:
-        """Start the commands in the background, and return the future result of `run`.
+        """Start backup or restore commands in the background, and return a future of the result.
 
-        They end when the copy is removed, at the latest.
+        The result is that of `run`. The commands end when the copy is removed, at the latest.
         """
         steps = self._prepare(key, commands)
         result: Future[str] = Future()

@@ -21,7 +21,7 @@ from straybit_faults.disk.protocol import VOLUMES
 
 
 class DrillContainers:
-    """Inspects and creates the containers that a restore drill needs in a copy.
+    """Inspects and creates the containers that a test of a backup needs in a copy.
 
     Constructing it changes nothing. Methods raise VolumeRefusedError and BackendError.
     """
@@ -35,7 +35,7 @@ class DrillContainers:
         self._with_files: dict[str, str] = {}
 
     def require(self, names: Collection[str]) -> None:
-        """Raise VolumeRefusedError unless the copy has the services of these containers."""
+        """Raise VolumeRefusedError unless the copy has the service of each named container."""
         for service in sorted(set(map(service_of, names)).difference(self._model)):
             reason = self._copy.left_out.get(service)
             raise VolumeRefusedError(
@@ -46,7 +46,7 @@ class DrillContainers:
             )
 
     def mounts_of(self, name: str) -> ContainerMounts:
-        """Return the mounts of a container that belong to the copy.
+        """Return those of a container's mounts that belong to the copy, and not to the original.
 
         A read-only volume may be the user's, and is then left out.
         """
@@ -68,7 +68,10 @@ class DrillContainers:
         return mounts
 
     def _id_of(self, name: str) -> str:
-        """Return the id of a named container. For a job, create one that never starts."""
+        """Return the id of the container with the given name.
+
+        For a one-off service without a container, create one that never starts.
+        """
         if name in self._services.details:
             return self._services.id_of(name)
         if name not in self._templates:
@@ -78,14 +81,14 @@ class DrillContainers:
         return self._templates[name]
 
     def open_agent(self, volumes: Collection[str]) -> AgentProcess:
-        """Return an agent that can change these volumes."""
+        """Start a helper container that can change the given volumes, and return its client."""
         mounts = [f"--mount=src={one},dst={VOLUMES}/{one},volume-nocopy" for one in volumes]
         program = [self._disks.image, "-P", "-m", "straybit_faults.disk.drill_agent"]
         words = [*CONFINEMENT, *mounts, "--entrypoint=python3", *program]
         return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
 
     def keep_files(self, names: Collection[str]) -> None:
-        """Save the inline `configs` and `secrets` of these containers for later jobs.
+        """Save containers' inline `configs` and `secrets`, for one-off containers made later.
 
         Compose only adds these files when it starts a container.
         """
@@ -123,9 +126,9 @@ class DrillContainers:
 def _as_job(
     command: Mapping[str, list[str]], variables: Mapping[str, str], body: dict[str, Any]
 ) -> dict[str, Any]:
-    """Return a container's settings, changed to run one command as a job.
+    """Return a container's settings, changed so that it runs one command and exits.
 
-    The job gets no alias, address or port of its service, but it keeps its `links`.
+    It gets no alias, address or port of its service, but it keeps its `links`.
     """
     labels = {key: value for key, value in body["Labels"].items() if key != SUBSTITUTES}
     places = body["NetworkingConfig"]["EndpointsConfig"]

@@ -33,7 +33,7 @@ from straybit_faults.names import suggest_alternatives
 
 
 class ContainerBackups(Backups):
-    """Creates the restore drills for the `backups` in a compose file's description."""
+    """Creates the tests of the backups that a compose file's description lists in `backups`."""
 
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
@@ -53,7 +53,10 @@ class ContainerBackups(Backups):
 
 
 class ContainerDrill(Examiner):
-    """A restore drill on the containers of a sealed copy. It implements `Drill`."""
+    """Tests a backup on the containers of a sealed copy: back up, erase the data, and restore it.
+
+    It implements `Drill`.
+    """
 
     _folders: StoreFolders
 
@@ -117,7 +120,7 @@ class ContainerDrill(Examiner):
     # -- before the workload -----------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Check that the drill can run, and prepare the copy's volumes and the backup folder."""
+        """Check that a backup can be tested, and prepare the copy's volumes and backup folder."""
         disks = self._system.disks
         with self._explaining():
             if disks.has_had_fault and not disks.has_disaster:
@@ -152,7 +155,10 @@ class ContainerDrill(Examiner):
             raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
 
     def _leave_out_survivors(self) -> None:
-        """Exclude the files that the disaster spares, so that they don't count as restored."""
+        """Leave the files that are not erased before a restore out of the comparison of data.
+
+        They would otherwise count as restored.
+        """
         spared = {}
         for name in self._services.names:
             files = self._folders.find_single_files(name)
@@ -177,24 +183,30 @@ class ContainerDrill(Examiner):
     # -- the backup --------------------------------------------------------------------------------
 
     def prepare_store(self) -> str:
-        """Prepare the stores for a backup, and note their health and the existing files."""
+        """Prepare the stores for a backup, and note their health and which files already exist."""
         with self._explaining():
             self._revival.learn()
             self._folders.mark()
         return self._stores.prepare()
 
     def churn(self) -> str:
-        """Make the stores checkpoint or compact. Return why that failed, or an empty string."""
+        """Make the stores checkpoint or compact their files once. Return an error, or ""."""
         return self._stores.churn()
 
     def begin_backup(self, leader: str) -> Future[str]:
-        """Start the `backup` commands, and return their future failure or empty string."""
+        """Start the user's backup commands, and return a future of their error message.
+
+        The message is "" after a success.
+        """
         with self._explaining():
             return self._runner.start("backup", self._scope.commands("backup", leader))
 
     @contextmanager
     def filling_disk(self) -> Iterator[Callable[[], bool]]:
-        """Keep the backups' disk almost full, and yield a check that the rest is used up."""
+        """Keep the disk that receives the backup almost full during a `with` block.
+
+        Yield a function that tells whether the backup has used up the remaining space.
+        """
         with self._explaining(), self._folders.filled(self._system.disks.private) as is_used_up:
             yield is_used_up
 
@@ -204,16 +216,19 @@ class ContainerDrill(Examiner):
             return self._folders.inspect_backups()
 
     def describe_archive(self) -> str:
-        """Return what a store's leader says is wrong with the archive of its log."""
+        """Return what a store's leader says is wrong with the archiving of its write-ahead log."""
         return self._stores.describe_archive()
 
     def interrupt(self) -> None:
-        """Kill the stores in the middle of a backup, or all victims if none is a store."""
+        """Kill the stores in the middle of a backup.
+
+        If there is no store, kill all containers whose data the backup is for.
+        """
         with self._explaining():
             halt(self._services, self._scope.stores or self._scope.victims)
 
     def end_interruption(self) -> None:
-        """Start the containers that `interrupt` has killed, and wait until all works again."""
+        """Start the containers that were killed during a backup, and wait until all works again."""
         with self._explaining():
             self._system.disks.start(self._scope.stores or self._scope.victims)
             if problems := self._system.await_restart() or self._revival.await_application():
@@ -222,12 +237,15 @@ class ContainerDrill(Examiner):
     # -- the disaster, and the restore -------------------------------------------------------------
 
     def halt(self) -> None:
-        """Kill the containers that the disaster hits."""
+        """Kill the containers whose data is about to be erased to test a restore."""
         with self._explaining():
             halt(self._services, self._scope.victims)
 
     def lose_data(self, pattern: str) -> Loss:
-        """Erase the victims' data, replace their containers, and return what was lost."""
+        """Erase the services' data after a backup, and replace their containers.
+
+        Return what was lost.
+        """
         with self._explaining():
             is_unseen = self._scope.settings.restore_files and pattern
             survivors = self._folders.describe_survivors(pattern) if is_unseen else ""
@@ -240,7 +258,10 @@ class ContainerDrill(Examiner):
         return Loss({node: f"{node} lost {loss}" for node, loss in receipts.items()}, survivors)
 
     def restore(self, leader: str, witness: RestoreWitness) -> str:
-        """Run the restore, and start the application. Return a command's failure, or ""."""
+        """Run the user's commands that restore a backup, and start the application.
+
+        Return a command's failure, or "".
+        """
         scope, revival = self._scope, self._revival
         with self._explaining():
             with revival.without_application() as writer:
@@ -266,9 +287,9 @@ class ContainerDrill(Examiner):
         return self._runner.run("restore", commands)
 
     def _is_empty(self, store: str) -> bool:
-        """Return whether a store starts without any restored files.
+        """Return whether an erased store will start without any files restored from the backup.
 
-        In a drill of a single store, `restore_files` may have put a file where its first start
+        If only one store is tested, `restore_files` may have put a file where its first start
         looks, so such a store never counts as empty.
         """
         if self.is_whole:
@@ -276,17 +297,17 @@ class ContainerDrill(Examiner):
         return not self._scope.settings.restore_files
 
     def await_application(self) -> bool:
-        """Wait for the application, and return whether it works on the restored data."""
+        """Wait for the application after a restore of a backup, and return whether it works."""
         with self._explaining():
             return not self._revival.await_application()
 
     def restart(self) -> None:
-        """Restart the stores and their dependents on the restored data."""
+        """Restart the stores and their callers once more, after a backup was restored."""
         with self._explaining():
             self._revival.restart()
 
     def check_servers(self) -> list[Problem]:
-        """Return the failures of the stores' own health checks that passed without a fault."""
+        """Run the stores' healthchecks that passed before the backup, and return the failures."""
         return self._revival.check_servers()
 
     @override

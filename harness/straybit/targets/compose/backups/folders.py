@@ -42,10 +42,10 @@ class _Folder(NamedTuple):
 
 
 class StoreFolders:
-    """The folders that a disaster erases, and those with the backups, which it spares.
+    """The folders that a test of a backup erases, and those with the backups, which it spares.
 
-    `mounts` are by container, and `names` are the folders that outlast a disaster. Methods raise
-    VolumeRefusedError and EngineError.
+    `mounts` are by container, and `names` are the folders that are spared.
+    Methods raise VolumeRefusedError and EngineError.
     """
 
     agent: AgentProcess
@@ -59,7 +59,7 @@ class StoreFolders:
 
     @property
     def volumes(self) -> set[str]:
-        """The volumes that the `agent` must mount."""
+        """The volumes that a helper container must mount to inspect data and backups."""
         return {path.parts[0] for path in self._all_paths}
 
     @property
@@ -80,7 +80,10 @@ class StoreFolders:
         return folders
 
     def doom_store(self, data_points: Mapping[str, Collection[str]]) -> None:
-        """Choose the mounts to erase: those of `data_points` that have no backup `folder`."""
+        """Choose which of a store's mounts to erase before a restore.
+
+        These are the mounts in `data_points` that contain no backup folder.
+        """
         kept = {folder.mount for folder in self._kept}
         for name, points in data_points.items():
             paths = self._mounts[name].paths.items()
@@ -94,9 +97,9 @@ class StoreFolders:
                 )
 
     def doom_all(self, names: Collection[str]) -> list[str]:
-        """Choose every writable mount of these containers for erasing, except backup folders.
+        """Choose to erase all writable mounts of the given containers, except backup folders.
 
-        Return the containers that have nothing but a backup `folder` to write to.
+        Return the containers that have nothing but a backup folder to write to.
         """
         for folder in self._kept:
             if any(one.name == folder.name and one.path != folder.path for one in self._kept):
@@ -120,11 +123,11 @@ class StoreFolders:
         return keepers
 
     def has_doomed_data(self, name: str) -> bool:
-        """Return whether any mount of a container will be emptied."""
+        """Return whether any mount of a container will be erased before the backup is restored."""
         return bool(self._data.get(name))
 
     def find_kept(self, name: str) -> list[str]:
-        """Return the paths at which a container has a backup `folder`, or a part of one."""
+        """Return the paths at which a container sees a backup folder, or a part of one."""
         places = []
         for point, path in self._mounts[name].paths.items():
             for folder in self._kept:
@@ -135,7 +138,7 @@ class StoreFolders:
         return places
 
     def find_single_files(self, name: str) -> list[str]:
-        """Return the writable mounts of a container that cannot be emptied."""
+        """Return a container's writable mounts that cannot be emptied, such as single files."""
         mounts = self._mounts[name]
         paths = self._data[name].items()
         in_volumes = [point for point, path in paths if self._measure(path).is_file]
@@ -162,7 +165,10 @@ class StoreFolders:
         self.agent.do(protocol.EmptyFolder(self._path_of_backups))
 
     def mark(self) -> None:
-        """Count all existing files as old, so that later counts only find new ones."""
+        """Mark all files now in the data and backup volumes as old.
+
+        Later counts can then tell which files a backup or a restore has written.
+        """
         self.agent.do(protocol.Mark())
 
     def inspect_backups(self) -> FolderChange | None:
@@ -175,7 +181,10 @@ class StoreFolders:
 
     @contextmanager
     def filled(self, private: PrivateDisks) -> Iterator[Callable[[], bool]]:
-        """Keep the backups' disk almost full, and yield a check that the rest is used up."""
+        """Keep the disk that receives the backup almost full during a `with` block.
+
+        Yield a function that tells whether the backup has used up the remaining space.
+        """
         volume = self.of_backups
         private.agent.do(Fill(volume, ROOM_BYTES))
         yield lambda: self._measure(volume).free <= BLOCK_BYTES
@@ -184,7 +193,10 @@ class StoreFolders:
     # -- the data ----------------------------------------------------------------------------------
 
     def describe_survivors(self, pattern: str) -> str:
-        """Return a line if the workload's data is only in a mount that the disaster spares."""
+        """Return a line if the workload's data is only in a mount that will not be erased.
+
+        A restore would then prove nothing. Otherwise, return an empty string.
+        """
 
         def has_data(path: PurePosixPath) -> bool:
             return self.agent.ask(protocol.SearchVolume(str(path), pattern), bool)
@@ -198,7 +210,7 @@ class StoreFolders:
         return ""
 
     def erase_data(self) -> dict[str, str]:
-        """Empty the chosen mounts, and return what each container has lost, if anything."""
+        """Erase the data before a restore, and return what each container has lost, if anything."""
         paths = {path for data in self._data.values() for path in data.values()}
         sizes = {path: self._measure(path).size for path in paths}
         kept = tuple(str(folder.path) for folder in self._kept)
@@ -212,6 +224,9 @@ class StoreFolders:
         return losses
 
     def count_new_files(self, names: Collection[str]) -> int:
-        """Count the files that these containers have got in their erased mounts since `mark`."""
+        """Count the files that a restore has put into the erased mounts of the given containers.
+
+        Only files that are newer than the last call of `mark` count.
+        """
         paths = {path for name in names for path in self._data[name].values()}
         return sum(self._measure(path).new_files for path in paths)

@@ -28,7 +28,7 @@ An empty server may lack a login or a peer until the restore.
 
 
 class Revival:
-    """Replaces and starts the containers that a disaster has hit, and checks that they work.
+    """Replaces and starts the containers that were erased to test a backup, and checks them.
 
     `answers` tells whether each store answers at all. Methods raise BackendError.
     """
@@ -54,24 +54,30 @@ class Revival:
         self._after_restart: Sequence[str] = ()
 
     def learn(self) -> None:
-        """Note which healthchecks pass without a fault. The others would prove nothing."""
+        """Note which of the stores' healthchecks pass before a backup is tested.
+
+        A later failure of the others would prove nothing.
+        """
         health = self._system.health
         self._healthy = [name for name in self._scope.stores if not health.own_failure_of(name)]
 
     def check_servers(self) -> list[Problem]:
-        """Return the failures of the stores' own health checks that passed without a fault."""
+        """Run the stores' healthchecks that passed before the backup, and return the failures."""
         running = filter(self._services.running, self._healthy)
         return list(filter(None, map(self._system.health.own_failure_of, running)))
 
     def replace(self) -> None:
-        """Give the halted victims new containers. An image fills an empty volume again."""
+        """Create new containers for the killed services whose data was erased.
+
+        Their images fill the empty volumes again.
+        """
         names = self._services.with_guests(self._scope.victims)
         self._compose.relabel(names)
         with self._compose.stopping(names):
             self._compose.create(names)
 
     def start_stores(self) -> None:
-        """Start the stores and their proxies that are stopped.
+        """Start the stores whose backup is tested, and the user's proxies for them, if stopped.
 
         An error of `up` is left to the probes, since a healthcheck may need the restored data.
         """
@@ -83,7 +89,10 @@ class Revival:
         return self._services.status(name) not in ("running", "paused")
 
     def await_stores(self) -> None:
-        """Wait until the stores are healthy, have answered for a while, or one is dead."""
+        """Wait for the stores to start during a restore.
+
+        The wait ends when they are healthy, have answered for a while, or one is down for good.
+        """
         stores = self._scope.stores
         answered_at = float("inf")
 
@@ -101,10 +110,10 @@ class Revival:
 
     @contextmanager
     def without_application(self) -> Iterator[str]:
-        """Pause the stores' clients during the block, to keep them from half-restored data.
+        """Pause the services that use the stores, so that they see no half-restored data.
 
-        An operator would do the same. Yield a client that keeps running because it runs the
-        restore, or an empty string.
+        This lasts for a `with` block. An operator would do the same.
+        Yield a client that keeps running because it runs the restore, or an empty string.
         """
         services, scope = self._services, self._scope
         running = [name for name in scope.clients if services.running(name)]
@@ -117,9 +126,9 @@ class Revival:
             yield next((name for name in running if name in runners), "")
 
     def start_application(self) -> None:
-        """Start all containers that are still down.
+        """Start all containers that are still down after a backup was restored.
 
-        If the disaster took the whole application, its jobs run again, as on a new machine.
+        If the whole application was erased, its one-off services run again, as on a new machine.
         """
         self._system.backend.s3_endpoints.forget_bucket()
         if self._scope.is_whole:
@@ -148,7 +157,7 @@ class Revival:
             )
 
     def restart(self) -> None:
-        """Restart the stores and their dependents, and note what does not work afterwards.
+        """Restart the stores and their callers after a restore, and note what then fails.
 
         The stores start first, since the order of a start is for other tests to judge.
         """
@@ -162,7 +171,7 @@ class Revival:
         self._after_restart = self.await_application()
 
     def find_obstacle(self) -> Cause | None:
-        """Return what would explain a service that does not work on the restored data."""
+        """Return a likely reason why a service does not work after a backup was restored."""
         if self._after_restart:
             return backups.restore_breaks_start()
         if not self._scope.is_whole:

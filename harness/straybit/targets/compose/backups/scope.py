@@ -14,9 +14,9 @@ from straybit.targets.compose.system.host import ComposeHost
 
 
 class DisasterScope:
-    """The containers involved in the disaster of one entry of `backups`.
+    """The containers that take part in the test of one backup, and the role of each.
 
-    `victims` are the containers that lose their data.
+    The backup is an entry of `backups`. `victims` are the containers that lose their data.
     """
 
     def __init__(self, host: ComposeHost, name: str) -> None:
@@ -32,42 +32,48 @@ class DisasterScope:
             self.victims = host.containers_of(*(store.nodes if store else [name]))
 
     def commands(self, key: str, leader: str) -> dict[str, str]:
-        """Return each container's command for `backup`, `restore_files` or `restore`."""
+        """Return, by container, the user's commands for one step of a backup or a restore.
+
+        `key` is `backup`, `restore_files` or `restore`.
+        """
         groups = self._services.description.groups
         return self.settings.commands(container_of(leader), groups)[key]
 
     def runners(self, *keys: str) -> list[str]:
-        """Return the containers that run the commands of these keys, such as `restore`."""
+        """Return the containers that run the given steps of a backup's test, such as `restore`."""
         names = (name for key in keys for name in self.commands(key, self.victims[0]))
         return list(dict.fromkeys(names))
 
     @property
     def involved(self) -> list[str]:
-        """The victims, and the containers of the commands."""
+        """The containers whose data is erased, and those that run backup or restore commands."""
         runners = self.runners("backup", "restore_files", "restore")
         return list(dict.fromkeys([*self.victims, *runners]))
 
     def spare(self, keepers: Collection[str]) -> None:
-        """Spare the victims that only keep backups, since they stand for another machine."""
+        """Exempt the containers that only hold backups from having their data erased.
+
+        They stand for another machine.
+        """
         needed = {*self.runners("backup", "restore_files", "restore"), *self.clients}
         self.victims = [name for name in self.victims if name in needed or name not in keepers]
 
     @property
     def stores(self) -> list[str]:
-        """The victims that are servers, which `restore` needs."""
+        """The stores' containers among those that are erased. They must run for `restore`."""
         if not self.is_whole:
             return list(self.victims)
         return [name for name in self.victims if is_store(self._services, name)]
 
     @property
     def proxies(self) -> list[str]:
-        """The user's own proxies in front of the stores that the disaster hits."""
+        """The user's own proxies in front of the stores whose backup is tested."""
         driven = (one for one in self._host.driven if one.containers[0] in self.stores)
         return [proxy for store in driven for proxy in store.settings.proxies]
 
     @property
     def clients(self) -> list[str]:
-        """The containers of the application that are known to use the stores."""
+        """The application's containers that are known to use the stores whose backup is tested."""
         services = self._services
         servers = set(map(service_of, [*self.stores, *self.proxies]))
         users = {link.caller for link in self._host.callers.links if link.callee in servers}
@@ -77,13 +83,16 @@ class DisasterScope:
 
     @property
     def dependents(self) -> list[str]:
-        """The containers in `callers`, apart from the stores that the disaster hits."""
+        """The containers of all callers, except the stores whose backup is tested."""
         callers = self._services.description.callers
         others = (name for name in self._services.names if name not in self.stores)
         return [name for name in others if service_of(name) in callers]
 
     def find_volumes_of_jobs(self, copy: ApplicationCopy) -> Iterator[tuple[str, str]]:
-        """Yield each finished job with each volume that no running service can write to."""
+        """Yield each volume that only a finished one-off service can write to.
+
+        Each item has the name of that service, and then the volume.
+        """
         model = copy.model_with_profiles()["services"]
         running = set(map(service_of, self._services.names))
         emptied = {volume for name in running for volume in _writable_volumes(model[name])}

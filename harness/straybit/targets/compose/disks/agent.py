@@ -56,14 +56,14 @@ _REPLY = msgspec.json.Decoder(DiskReply)
 
 
 class VolumeRefusedError(UnsupportedError):
-    """Raised if straybit will not or cannot change some files.
+    """An error for a change to a volume that straybit will not or cannot make.
 
-    It has changed none. It has changed none.
+    No file has been changed.
     """
 
 
 class AgentProcess:
-    """An agent that runs in a container, and takes requests on its standard input.
+    """A helper program (an agent) that runs in a container, and takes requests on its stdin.
 
     `arguments` are the last ones of `docker run`.
     """
@@ -86,13 +86,14 @@ class AgentProcess:
 
     @property
     def is_running(self) -> bool:
-        """Whether the agent is running, and can take requests."""
+        """Whether the helper container is running, and can take requests."""
         return self._client.poll() is None
 
     def do(self, request: _Request, *, size: int = 0) -> object:
-        """Perform a request that copies `size` bytes. Ctrl-C waits for it.
+        """Send a request to the helper container, and return its result.
 
-        Raises VolumeRefusedError and EngineError.
+        `size` is how many bytes the request copies, which extends its time limit.
+        Ctrl-C waits for the request. Raises VolumeRefusedError and EngineError.
         """
         timeout_s = REQUEST_TIMEOUT_S + size // MIN_BYTES_PER_S
         with DeferredSignals(), self._lock:
@@ -105,7 +106,7 @@ class AgentProcess:
         return reply.result
 
     def ask(self, request: _Request, result_type: type[T], *, size: int = 0) -> T:
-        """Perform a request, and return its result as `result_type`."""
+        """Send a request to the helper container, and return its result as `result_type`."""
         return msgspec.convert(self.do(request, size=size), result_type)
 
     def _exchange(self, line: bytes, timeout_s: float) -> bytes:
@@ -129,7 +130,7 @@ class AgentProcess:
         return reply
 
     def close(self) -> None:
-        """End the agent, and wait until its container is gone; safe to call twice."""
+        """Stop the helper program, and wait until its container is gone; safe to call twice."""
         if self._errors.closed:
             return
         with self._errors:
@@ -146,7 +147,7 @@ class AgentProcess:
 
 
 class AgentContainer(AgentProcess):
-    """The agent of bit rot, on these volumes.
+    """A helper container that searches the files of some volumes, and damages them for bit rot.
 
     It can only read, unless it `may_write` or has a `snapshot` volume to restore them from.
     `folders` has paths of the engine's host, which it reads as if they were volumes of these names.
@@ -172,11 +173,14 @@ class AgentContainer(AgentProcess):
 
 
 def agent_labels(application: ContainerGroup) -> dict[str, str]:
-    """Return the labels that make an agent's container part of this run."""
+    """Return the Docker labels that mark a helper container as part of the current run."""
     return {RUN: application.run_label, OWNER: this_owner()}
 
 
 def read_only_folder(path: str, name: str) -> str:
-    """Return the option that mounts a path of the engine's host as an entry of `VOLUMES`."""
+    """Return the `docker run` option that mounts a host folder read-only in a helper container.
+
+    The helper finds it among its volumes, under the given name.
+    """
     source = path.replace('"', '""')  # the option is a line of CSV
     return f'--mount=type=bind,"src={source}",dst={VOLUMES}/{name},readonly'

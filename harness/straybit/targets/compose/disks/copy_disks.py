@@ -30,10 +30,9 @@ _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split 
 
 @dataclass(frozen=True, kw_only=True)
 class CopyVolumes:
-    """The volumes of a copy: their `names`, and the `folders` that replace the original's.
+    """The Docker volumes of a copy of the application, and the private disks that hold them.
 
-    Its `folders` stand in for those of the original.
-
+    `names` has all volumes, and `folders` those that stand in for folders of the original.
     `private` has the disks on which the copy has started, or else the reason why it has none.
     """
 
@@ -43,7 +42,7 @@ class CopyVolumes:
 
 
 class CopyDisks:
-    """The disks of a copy, through which alone a volume can be damaged.
+    """Prepares and performs the disk faults on a copy's volumes. Nothing else may damage them.
 
     Methods raise VolumeRefusedError and BackendError.
     """
@@ -109,13 +108,14 @@ class CopyDisks:
         ]
 
     def reading(self, names: Iterable[str]) -> AbstractContextManager[AgentContainer]:
-        """Start an agent that can only read these volumes."""
+        """Start a helper container with read-only access to the given volumes."""
         return closing(AgentContainer(self.image, names, labels=agent_labels(self._application)))
 
     def files_with(self, data: bytes, *, since: float = 0.0) -> dict[str, list[StoredFile]]:
-        """Return the files of each node that contain these bytes. This only reads.
+        """Return the files of each node that contain the given bytes. This only reads.
 
-        Files that have not changed `since` a Unix time of the engine are left out.
+        `since` is a Unix time on the engine's clock.
+        Files that were last changed earlier are skipped.
         """
         nodes = self.nodes()
         with self.reading(volumes_in(*nodes.values())) as agent:
@@ -136,11 +136,11 @@ class CopyDisks:
 
     @property
     def has_had_fault(self) -> bool:
-        """Whether an earlier fault of this test has begun to work on its disks or containers."""
+        """Whether the current test has already had a fault of the copy's disks or containers."""
         return self._targets is not None or self.is_damaged
 
     def require_volumes(self, *names: str) -> None:
-        """Refuse a fault of the disks of these containers, unless it can reach their data."""
+        """Raise VolumeRefusedError unless a disk fault can reach the given containers' data."""
         if self.has_disaster:
             raise VolumeRefusedError("a test with a Disaster has no other fault of disks. Split it")
         data = self.find_data()
@@ -164,7 +164,7 @@ class CopyDisks:
                 raise VolumeRefusedError(f"{name} has a new volume. Use a test of its own")
 
     def prepare_rot(self) -> None:
-        """Get ready for bit rot, and start the `agent`."""
+        """Prepare the copy for bit rot, by starting the helper container that damages files."""
         if self._rot_agent is None and self._targets is not None:
             raise VolumeRefusedError(_ONE_KIND)
         self.require_volumes()
@@ -177,7 +177,10 @@ class CopyDisks:
             )
 
     def prepare_whole_disks(self) -> None:
-        """Get ready for faults of whole disks. The agent of bit rot would keep a disk mounted."""
+        """Prepare the copy for a fault of whole disks, such as a power failure or a full disk.
+
+        This is refused after bit rot, whose helper container would keep a disk mounted.
+        """
         if self._rot_agent is not None:
             raise VolumeRefusedError(_ONE_KIND)
         covered = self.private.covers.volumes
@@ -189,13 +192,13 @@ class CopyDisks:
             self.is_damaged = True
 
     def prepare_new_containers(self) -> None:
-        """Get ready for a fault that replaces, adds or removes containers."""
+        """Prepare the copy for a fault that replaces, adds or removes containers."""
         self._note_start_order()
         self.guardian.set_undo(_SUBSTITUTES_UNDO, [Removal(self._run_without_disks)])
         self.is_damaged = True
 
     def _note_start_order(self) -> None:
-        """Record the order of the containers' addresses, in which they must start again.
+        """Record the order of the containers' IP addresses, to start them again in that order.
 
         The engine gives out the lowest free address, and peers may remember the old ones.
         """
@@ -210,16 +213,16 @@ class CopyDisks:
 
     @property
     def private(self) -> PrivateDisks:
-        """The private disks. Refuses if the engine has allowed none."""
+        """The copy's private disks. Raises VolumeRefusedError if the engine has allowed none."""
         if isinstance(self.volumes.private, str):
             raise VolumeRefusedError(self.volumes.private)
         return self.volumes.private
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """The labels for a container that a fault creates, with which it is removed in the end.
+        """The Docker labels for a container that a fault creates, so that cleanup removes it.
 
-        A volume cannot be uncovered while a container uses it.
+        A volume cannot be taken off its private disk while a container uses it.
         """
         if isinstance(self.volumes.private, str):
             return {RUN: self._run_without_disks, OWNER: this_owner()}
@@ -227,12 +230,15 @@ class CopyDisks:
 
     @property
     def agent(self) -> AgentContainer:
-        """The agent of bit rot."""
+        """The helper container that damages files for bit rot."""
         assert self._rot_agent is not None, "`prepare_rot` has been called"
         return self._rot_agent
 
     def damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
-        """Damage a file. Call `prepare_rot` first, and stop or pause the file's node."""
+        """Damage a file in a node's volume, as bit rot would.
+
+        Call `prepare_rot` first, and stop or pause the file's node.
+        """
         was_damaged = self.is_damaged
         self.is_damaged = True
         try:
@@ -242,16 +248,16 @@ class CopyDisks:
             raise
 
     def start(self, names: Collection[str]) -> None:
-        """Start the given containers that have exited, in the order of their addresses."""
+        """Start the given containers that have exited, in the order of their IP addresses."""
         self._services.start_together(self.in_start_order(names))
 
     def in_start_order(self, names: Collection[str]) -> list[str]:
-        """Return containers in the order of their addresses before the first fault, if any."""
+        """Sort containers by the IP addresses that they had before the first fault, if any."""
         ranks = {name: rank for rank, name in enumerate(self._start_order)}
         return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
 
     def release(self) -> None:
-        """End the agents of a test, and note whether the next one needs another copy."""
+        """Stop a test's helper containers, and note whether the next test needs a new copy."""
         self.is_spent |= self.is_damaged
         self._latest = None  # the nodes may begin to use another folder
         self._targets = None
@@ -264,7 +270,7 @@ class CopyDisks:
     # -- room --------------------------------------------------------------------------------------
 
     def measure_capacity(self) -> int:
-        """Return how many bytes of the engine's disk the copy's private disks can take."""
+        """Return how many bytes the copy's private disks can take up on the engine's own disk."""
         if isinstance(self.volumes.private, str):
             return 0
         return self.private.agent.ask(MeasureCapacity(), int)

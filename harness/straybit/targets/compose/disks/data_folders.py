@@ -19,9 +19,9 @@ ROOT = "/"
 
 @dataclass(frozen=True, order=True)
 class DataFolder:
-    """A folder with data, and the mount `point` at which a volume would keep it.
+    """A folder in which a store keeps data outside all volumes, and where to mount one for it.
 
-    The folder `ROOT` can have no volume.
+    `point` is that mount point. The folder `ROOT` can have no volume.
     """
 
     path: str
@@ -29,7 +29,10 @@ class DataFolder:
 
 
 def folder_pattern(store: KnownStore | None) -> str:
-    """Return a pattern for the data folder at the start of a path, or "" if that is not known."""
+    """Return a regular expression that matches a store's data folder at the start of a path.
+
+    Return "" if straybit does not know how to recognise that folder.
+    """
     if store is None or not store.data_marker:
         return ""
     return f".*?(?=/(?:{store.data_marker})(?:/|$))"
@@ -38,7 +41,7 @@ def folder_pattern(store: KnownStore | None) -> str:
 def list_unmounted(
     services: ComposeServices, names: Iterable[str], save_points: Mapping[str, str]
 ) -> dict[str, list[DataFolder]]:
-    """Return the data folders outside all mounts, for each container that has any."""
+    """Return, by container, the folders in which a store keeps data outside all mounts."""
     engine = services.application.engine
     by_container = {}
     for name in names:
@@ -52,9 +55,9 @@ def list_unmounted(
 def find_unmounted(
     engine: Engine, container: ContainerDetails, store: KnownStore | None, *, save_point: str = ""
 ) -> list[DataFolder]:
-    """Return the data folders in a container's own layer. Raises EngineError.
+    """Return the folders in which a store keeps data in its container's writable layer.
 
-    For the `save_point`, see `DrivenStore.save_points`.
+    For the `save_point`, see `DrivenStore.save_points`. Raises EngineError.
     """
     if not (pattern := folder_pattern(store)):
         return []
@@ -69,7 +72,7 @@ def find_unmounted(
 
 
 def choose_point(folder: str, added: Collection[str], *, is_root: bool) -> str:
-    """Return where to mount a volume, so that a server can set up its folder as it has before.
+    """Choose where to mount a new volume for a data folder, so that the server can write there.
 
     A volume gets the owner of the image's folder. If the image has none, it belongs to root.
     """

@@ -27,13 +27,16 @@ from straybit_faults.disk.protocol import InspectMount, MountUse, NodeMounts
 
 @dataclass(frozen=True)
 class DataVolumes:
-    """The `mounts` of each container that has a volume for data, and the data `out_of_reach`."""
+    """The volumes that hold each container's data, and the data that disk faults cannot reach.
+
+    `mounts` has the containers that have a volume for data, and `out_of_reach` the other data.
+    """
 
     mounts: Mapping[str, NodeMounts]
     out_of_reach: Sequence[ForeignMount]
 
     def describe_unreachable(self, names: Collection[str]) -> str:
-        """Return which data of these containers no fault can reach, or an empty string."""
+        """Return a sentence if a container may keep data where no disk fault reaches; or ""."""
         for one in self.out_of_reach:
             if one.container in names:
                 return (
@@ -51,8 +54,9 @@ def find_data_volumes(
     image: str,
     save_points: Mapping[str, str],
 ) -> DataVolumes:
-    """Inspect the mounts of a copy. This only reads. Raises BackendError.
+    """Find out which mounts of a copy's containers hold data, as opposed to settings.
 
+    This only reads. Raises BackendError.
     `folders` are the volumes that stand in for the user's folders.
     For `save_points`, see `DrivenStore`.
     """
@@ -106,7 +110,7 @@ def _select_data(
 
 
 def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
-    """Return whether a mount may hold a node's data, judging by its use.
+    """Return whether a mount may hold a node's data, judging by whether it is written or empty.
 
     A program without a driver may keep its data in a single file, or begin to write only later.
     """
@@ -118,9 +122,9 @@ def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
 def _find_at_peers(
     description: Description, with_data: Collection[ForeignMount], folders: Iterable[ForeignMount]
 ) -> list[ForeignMount]:
-    """Return the folders that peers have at the mount points where a node keeps data.
+    """Return the folders that a node's replicas mount at the paths where that node keeps data.
 
-    A peer may write to its own folder only after a failover.
+    A replica may write to its own folder only after a failover.
     """
     places = {
         (peer, one.point)

@@ -29,12 +29,13 @@ _UNDO_KEY = "private disks"
 
 
 class PrivateDisks:
-    """Private disks that can take the place of some volumes.
+    """Private disks that can be mounted in the place of some Docker volumes.
 
     They are empty at first. Only `cover` changes those volumes.
 
-    The volumes must be straybit's own. An engine without mount propagation gets covers by links,
-    which rename a volume's folder. For `coming_bytes`, see `CreateDisks`.
+    The volumes must be straybit's own.
+    An engine without mount propagation gets covers by links, which rename a volume's folder.
+    For `coming_bytes`, see `CreateDisks`.
     """
 
     agent: AgentProcess
@@ -86,7 +87,7 @@ class PrivateDisks:
             self._hold()
 
     def cover(self) -> None:
-        """Copy the volumes to the private disks, and mount those in their place.
+        """Copy the Docker volumes to the private disks, and mount the disks in their place.
 
         Their containers must have stopped.
         """
@@ -97,7 +98,7 @@ class PrivateDisks:
         self.agent.do(protocol.CoverVolumes(), size=capacity)
 
     def cut_power(self, request: protocol.CutPower) -> dict[str, protocol.CutResult]:
-        """Cut the power of the disks, and return what each node has lost."""
+        """Simulate a power failure of the private disks, and return what each node has lost."""
         if self._links:
             ask_docker(["rm", "--force", self._run])
         results = self.agent.ask(request, dict[str, protocol.CutResult])
@@ -105,19 +106,25 @@ class PrivateDisks:
         return results
 
     def uncover(self) -> None:
-        """Undo `cover`, once the containers have exited. The guardian would need a new agent."""
+        """Take the private disks off the Docker volumes, once their containers have exited.
+
+        This undoes `cover`. The guardian process would need a new helper container for that.
+        """
         if self._has_record:
             self.agent.do(protocol.UncoverVolumes())
             self.guardian.do(DockerCall(("volume", "rm", self._run)))
             self._has_record = False
 
     def remove(self) -> None:
-        """Uncover the volumes, and free the disks."""
+        """Take the private disks off the Docker volumes, and delete the disks."""
         self.agent.close()
         self.guardian.do(Removal(self._run))
 
     def _hold(self) -> None:
-        """Start an idle container, which makes the engine mount the disks behind the links."""
+        """Start an idle container that keeps the private disks mounted.
+
+        This is only needed on an engine where the volumes reach these disks through links.
+        """
         if not self._links:
             return
         mounts = [f"--mount=src={link},dst=/{link},volume-nocopy" for link in self._links.values()]
@@ -128,16 +135,17 @@ class PrivateDisks:
         self._call(["volume", "create"], [*options, name])
 
     def _call(self, command: Sequence[str], arguments: Collection[str]) -> None:
-        """Run a `docker` command with this run's labels, through the guardian.
+        """Run a `docker` command with the private disks' labels, through the cleanup process.
 
-        The guardian finishes a call before it cleans up, so nothing can appear too late.
+        That process, the guardian, finishes a call before it cleans up.
+        So nothing can appear too late.
         """
         labels = [f"--label={key}={value}" for key, value in self.labels.items()]
         self.guardian.do(DockerCall((*command, *labels, *arguments)))
 
 
 def needs_of(store: KnownStore) -> protocol.DiskNeeds:
-    """Return what a store needs of the disks of its nodes."""
+    """Return what a kind of store needs of its nodes' private disks, such as free space."""
     return protocol.DiskNeeds(room_bytes=store.disk_room_gb * 10**9, ignored=store.client_logs)
 
 
@@ -150,12 +158,12 @@ def _refusal(error: EngineError) -> VolumeRefusedError:
 
 
 def run_of(project: str) -> str:
-    """Return the run label of a project's private disks."""
+    """Return the value of the Docker label that marks a compose project's private disks."""
     return f"straybit-{project}-disks"
 
 
 def refuse_left_disks(engine: Engine, project: str) -> None:
-    """Raise EngineError if an earlier run has left the project's volumes covered."""
+    """Raise EngineError if an earlier run has left a project's volumes on private disks."""
     if run_of(project) in list_volumes(engine):
         raise EngineError(
             f"{project} is still on the private disks of another run. If that has ended, "
@@ -165,7 +173,7 @@ def refuse_left_disks(engine: Engine, project: str) -> None:
 
 
 def check_private_disks(engine: Engine, say: Callable[[str], None]) -> Finding:
-    """Return the doctor's finding on private disks, after creating one as a test."""
+    """Return the line of `straybit doctor` on private disks, after creating one as a test."""
     finding = partial(Finding, "compose", "PowerLoss, FullDisk and EmptyDisk")
     name = f"straybit-doctor-{secrets.token_hex(4)}"
     labels = (f"--label={RUN}={name}", f"--label={OWNER}={this_owner()}")

@@ -30,7 +30,10 @@ CONTENTS = "straybit.snapshot"
 
 @dataclass(frozen=True)
 class VolumeSnapshot:
-    """A project's snapshot. `contents` has the time of creation of each volume in it."""
+    """A snapshot of a compose project's volumes, which a killed run of straybit has left behind.
+
+    `contents` has the time of creation of each volume in it.
+    """
 
     engine: Engine
     project: str
@@ -39,7 +42,7 @@ class VolumeSnapshot:
 
     @classmethod
     def find(cls, engine: Engine, project: str) -> VolumeSnapshot | None:
-        """Return the project's snapshot, if it has one."""
+        """Return the snapshot of a compose project's volumes that an earlier run left, if any."""
         labels = list_volumes(engine).get(_volume_name(project), {}).get("Labels") or {}
         if CONTENTS not in labels:
             return None
@@ -47,12 +50,12 @@ class VolumeSnapshot:
 
     @property
     def name(self) -> str:
-        """The name of the snapshot's volume."""
+        """The name of the Docker volume that holds the snapshot of a project's volumes."""
         return _volume_name(self.project)
 
     @property
     def advice(self) -> str:
-        """Advice on the commands that restore or discard the snapshot."""
+        """Advice on the commands that restore or discard a leftover snapshot of volumes."""
         return (
             f"To put the volumes back, and lose what was written since, run "
             f"`straybit snapshot restore {self.project}`. To keep them as they are, run "
@@ -60,7 +63,7 @@ class VolumeSnapshot:
         )
 
     def writers(self) -> list[str]:
-        """Return the started containers that can write to the snapshot's original volumes."""
+        """Return the started containers that can write to the volumes that a snapshot restores."""
         names = []
         for user in users_of(self.engine, self.contents):
             writable = {mount.name for mount in user.mounts if mount.is_writable}
@@ -69,11 +72,14 @@ class VolumeSnapshot:
         return sorted(names)
 
     def discard(self) -> None:
-        """Remove the snapshot. Its agent must have ended."""
+        """Delete the snapshot of a project's volumes.
+
+        No helper container may be using it any more.
+        """
         ask_docker(["volume", "rm", self.name])
 
     def require_abandoned(self) -> None:
-        """Refuse if the run that took the snapshot may still need it."""
+        """Raise VolumeRefusedError if the run that took a snapshot of volumes may still need it."""
         is_mounted = ask_docker(["ps", "--quiet", f"--filter=volume={self.name}"]).strip()
         if is_mounted or is_alive(self.owner):
             raise VolumeRefusedError(
@@ -81,7 +87,7 @@ class VolumeSnapshot:
             )
 
     def require_same_volumes(self) -> None:
-        """Refuse if a volume is gone, or is known to have been created again."""
+        """Raise VolumeRefusedError if a volume was removed or recreated after its snapshot."""
         has_stable_times = keeps_creation_times(self.engine)
         existing = list_volumes(self.engine)
         for volume, created_at in self.contents.items():
@@ -93,7 +99,10 @@ class VolumeSnapshot:
                 )
 
     def restore_abandoned(self, image: str) -> None:
-        """Stop the containers of the volumes, restore these, and start the containers again."""
+        """Restore a project's volumes from a leftover snapshot, with their containers stopped.
+
+        The containers are started again afterwards.
+        """
         self.require_same_volumes()
         refuse_other_users(self.engine, self.project, self.contents)
         with DeferredSignals():
@@ -110,7 +119,7 @@ class VolumeSnapshot:
 
 
 def refuse_left_snapshot(engine: Engine, project: str) -> None:
-    """Raise EngineError if an earlier run has not restored the project's volumes."""
+    """Raise EngineError if an earlier run has left a snapshot of a project's volumes behind."""
     if snapshot := VolumeSnapshot.find(engine, project):
         raise EngineError(
             f"An earlier run may have left damage in the volumes of {project}, "

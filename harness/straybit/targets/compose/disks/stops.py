@@ -19,7 +19,7 @@ MAX_STOPS_AT_ONCE = 8
 
 
 def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Stop containers at the same time. Each gets the time of a `docker stop`."""
+    """Stop several containers at the same time, each with the grace period of `docker stop`."""
 
     def stop(name: str) -> None:
         containers.terminate(name, grace_s=containers.grace_of(name))
@@ -54,7 +54,7 @@ def _keep_down(containers: ComposeContainers, names: Collection[str]) -> None:
 
 @contextmanager
 def paused(containers: ComposeContainers, names: Iterable[str]) -> Iterator[None]:
-    """Pause the given containers that are running, during the block."""
+    """Pause those of the given containers that are running, during a `with` block."""
     with DeferredSignals(), ExitStack() as stack:
         for name in filter(containers.running, names):
             _pause(containers, name)

@@ -43,7 +43,10 @@ A flip of it makes an id that was never written.
 
 @dataclass(frozen=True)
 class DataReader:
-    """Reads some data through `node`. `compare` gets the damaged bytes, and may raise anything."""
+    """A check of what one node returns when it is asked for data that bit rot may have hit.
+
+    `compare` gets the damaged bytes, and may raise anything.
+    """
 
     node: str
     compare: Callable[[bytes], ReadResult]
@@ -51,7 +54,7 @@ class DataReader:
     """The body of the one object of the workload that this reader reads."""
 
     def read(self, rotten: bytes) -> RotRead:
-        """Read the damaged data through the node, and return the result."""
+        """Read data that bit rot may have hit through one node, and return the result."""
         try:
             return RotRead(self.node, self.compare(rotten))
         except ChecksumError as error:
@@ -63,14 +66,17 @@ class DataReader:
 
 @dataclass
 class StoredData:
-    """Data for bit rot to aim at: the bytes to search for, and the reads that show damage."""
+    """Stored data that bit rot can damage: bytes to find it in files, and reads to check it."""
 
     needles: list[Needle] = field(default_factory=list)
     readers: list[DataReader] = field(default_factory=list)
 
 
 def needles_in(data: bytes, offset: int | None) -> list[Needle]:
-    """Return pieces of data to search for: around `offset`, or else from all over it."""
+    """Return pieces of some data by which to find it in a node's files.
+
+    They come from around `offset`, or else from all over the data.
+    """
     last_start = max(0, len(data) - PIECE_BYTES)
     if not 0 <= (offset or 0) < len(data):
         raise FlipIdError(f"the data has {len(data)} bytes, so it has no offset {offset or 0}")
@@ -88,10 +94,10 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 
 
 def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) -> None:
-    """Store more objects, a few times, until a node has one of every size.
+    """Upload more S3 objects, a few times, until a node's disk has one of each size in use.
 
-    A quorum may acknowledge a write without that node. The rot would then hit another kind of file,
-    or find nothing in the file that it names.
+    A quorum may acknowledge a write without that node.
+    Bit rot would then hit another kind of file, or find nothing in the file that it names.
     """
     sizes: set[int] = set()
     for _ in range(MAX_REFILLS if unique.store.stores_objects else 0):
@@ -108,7 +114,7 @@ def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) ->
 
 
 def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
-    """Write more ids until a node that gets only some of them shows one."""
+    """Write more keys until a node that holds only one shard has at least one of them."""
 
     def shows_one() -> bool:
         reading = unique.read_everywhere(TrialStage.BASELINE, unique.acknowledged).get(node)
@@ -119,7 +125,7 @@ def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
 
 
 def workload_data(written: Sequence[UniqueValues]) -> StoredData:
-    """Return the workload's writes so far, as data for bit rot to aim at.
+    """Return the workload's writes so far, as candidates for the data that bit rot damages.
 
     Large objects come first, since small ones may be metadata.
     """
@@ -146,9 +152,9 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
 
 
 def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
-    """Yield a piece of each value's random padding, to search for in files.
+    """Yield a piece of the random padding of each written value, to find it in a node's files.
 
-    Ids resemble each other, so LZ4 shortens them. Random padding stays as it is.
+    The ids in the values resemble each other, so LZ4 shortens them. Random padding stays as it is.
     """
     for key in keys:
         padding = text_of(key).removeprefix(value_of(key))
@@ -157,7 +163,7 @@ def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
 
 
 def why_unreadable(written: Sequence[UniqueValues], node: str) -> str:
-    """Return the error of a node that could not be read before the fault, if it was asked."""
+    """Return the error with which reading from a node failed before the fault, or ""."""
     for unique in written:
         reading = unique.so_far().holdings(0, TrialStage.BASELINE).get(node)
         if reading is not None and reading.error:
@@ -182,7 +188,10 @@ def _compare_writes(
 def download(
     routes: Mapping[str, S3Route], bucket: str, key: str
 ) -> Iterator[tuple[bytes, DataReader]]:
-    """Yield an object's body and a reader, for each endpoint that has it."""
+    """Download an S3 object from each endpoint that has it, before bit rot damages it.
+
+    Yield each body, with a reader that compares later downloads with it.
+    """
     for node, route in routes.items():
         with closing(route.connect()) as s3:
             reply = s3.get(bucket, key)
@@ -207,7 +216,10 @@ def _compare_object(route: S3Route, bucket: str, key: str, body: bytes, _: bytes
 
 
 def state_readers(services: ComposeServices, value: bytes) -> Iterator[DataReader]:
-    """Yield a reader for each node whose `state` prints a value."""
+    """Yield a later check of a value for each node whose `state` command prints it now.
+
+    The check shows whether bit rot has changed or removed that value.
+    """
     for node in services.baseline_states:
         print_state = partial(services.shell, node, services.description.state[service_of(node)])
         try:

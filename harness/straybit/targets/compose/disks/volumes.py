@@ -23,8 +23,9 @@ _WILDCARD = re.compile(r"[*?\[]")
 
 
 def keeps_creation_times(engine: Engine) -> bool:
-    """Return whether `CreatedAt` tells a volume from an earlier one of the same name.
+    """Return whether the Docker engine keeps a volume's creation time (`CreatedAt`) unchanged.
 
+    Only then does it tell a volume from an earlier one of the same name.
     Before Engine 23, whose API is 1.42, it changes with the volume's contents.
     """
     versions = engine.ask(lambda api: api.version(), "the engine's version cannot be read")
@@ -33,7 +34,7 @@ def keeps_creation_times(engine: Engine) -> bool:
 
 
 def users_of(engine: Engine, volumes: Collection[str]) -> list[ContainerSummary]:
-    """Return the containers that mount one of these volumes, apart from the disk agent."""
+    """Return the containers that mount one of the given volumes, except straybit's helpers."""
     users = []
     for summary in engine.containers():
         is_user = any(mount.name in volumes for mount in summary.mounts)
@@ -63,7 +64,7 @@ def volumes_in(*nodes: NodeMounts) -> set[str]:
 
 @dataclass(frozen=True)
 class ForeignMount:
-    """A place that a container can write to, and that is no plain volume of its application."""
+    """A writable mount that is not an ordinary volume of the application, such as a bind mount."""
 
     container: str
     mount: Mount
@@ -79,7 +80,10 @@ class ForeignMount:
 def find_foreign_mounts(
     application: ContainerGroup, containers: Mapping[str, ContainerDetails]
 ) -> Iterator[ForeignMount]:
-    """Yield the writable mounts that are no plain volumes of this application."""
+    """Yield the containers' writable mounts that are not ordinary volumes of the application.
+
+    Bind mounts and external volumes are examples.
+    """
     volumes = list_volumes(application.engine)
     for name, container in containers.items():
         for mount in container.mounts:
@@ -104,7 +108,10 @@ def _has_subpath(container: ContainerDetails, volume: str) -> bool:
 
 
 def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) -> str:
-    """Return a phrase for a volume that is not a plain one of this application, or else ""."""
+    """Return a phrase for an unusual volume, such as `an external volume`.
+
+    Return "" for an ordinary volume of the application.
+    """
     if volume["Driver"] != "local" or volume.get("Options"):
         return "a volume with a driver or options, and so may be a folder of the host or a share"
     if RUN in (volume.get("Labels") or {}):  # straybit has made it for a copy
@@ -121,7 +128,7 @@ def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) ->
 
 
 def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -> None:
-    """Refuse if a container that is no service of the project uses one of these volumes."""
+    """Raise VolumeRefusedError if a container outside the compose project uses these volumes."""
     for user in users_of(engine, volumes):
         labels = user.labels
         mounts = [mount for mount in user.mounts if mount.name in volumes]
@@ -136,7 +143,7 @@ def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -
 
 
 def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:
-    """Refuse a pattern that cannot match a file in one of a node's writable volumes."""
+    """Raise VolumeRefusedError if a glob cannot match a file in a node's writable volumes."""
     if ".." in PurePosixPath(pattern).parts:
         raise VolumeRefusedError(f"{pattern} may lead out of the volume. Write it without `..`")
     writable = [point for point, volume in mounts.items() if volume]

@@ -15,9 +15,9 @@ _NO_WAY = "straybit has no way to make this store checkpoint or compact"
 
 
 class DrivenBackup:
-    """The part of a backup's drill that the drivers of the `stores` perform.
+    """Uses the drivers of some stores to stress them while their backup is tested.
 
-    If they `are_optional`, nothing is missed for those that cannot checkpoint or compact.
+    If the stores `are_optional`, it is no error that none of them can checkpoint or compact.
     """
 
     def __init__(self, stores: Sequence[DrivenStore], *, are_optional: bool) -> None:
@@ -26,7 +26,7 @@ class DrivenBackup:
 
     @property
     def logins(self) -> dict[str, dict[str, str]]:
-        """The variables with the login of each node, such as STRAYBIT_PASSWORD."""
+        """The environment variables with each store node's login, such as STRAYBIT_PASSWORD."""
         return {
             container: {
                 f"STRAYBIT_{name.upper()}": getattr(node.settings, name)
@@ -38,22 +38,28 @@ class DrivenBackup:
 
     @contextmanager
     def during_drill(self) -> Iterator[None]:
-        """Let the workload use two tables, and compare the user's data, during the block."""
+        """Set the stores up for the test of a backup, during a `with` block.
+
+        The workload then writes to two tables, and the user's data is always compared.
+        """
         with ExitStack() as stack:
             for store in self._stores:
                 stack.enter_context(store.backed_up())
             yield
 
     def prepare(self) -> str:
-        """Make the stores behave like large ones. Return why that failed, or an empty string."""
+        """Make the stores behave as they would with much data, before a backup is tested.
+
+        Return why that failed, or an empty string.
+        """
         return self._tell_each(lambda driver: BackupStressor.of(driver).prepare_backup())
 
     def churn(self) -> str:
-        """Make the stores checkpoint or compact. Return why that failed, or an empty string."""
+        """Make the stores checkpoint or compact their files once. Return an error, or ""."""
         return self._tell_each(lambda driver: BackupStressor.of(driver).churn())
 
     def describe_archive(self) -> str:
-        """Return what a leader says is wrong with the archive of its log."""
+        """Return what a store's leader says is wrong with the archiving of its write-ahead log."""
         problems = []
 
         def ask(driver: Connection) -> None:
@@ -70,6 +76,6 @@ class DrivenBackup:
         return next((f"{node}: {describe_error(error)}" for node, error in errors), "")
 
     def answer(self) -> bool:
-        """Return whether each node answers, if only with an error."""
+        """Return whether each node of the stores answers a read, if only with an error."""
         errors = [error for store in self._stores for error in store.try_login().values()]
         return bool(self._stores) and all(map(has_answered, errors))

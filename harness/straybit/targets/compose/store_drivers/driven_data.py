@@ -40,7 +40,7 @@ from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class DrivenData:
-    """The user's own data in a store with a driver.
+    """Lists, reads and watches the user's own data in a store that has a driver.
 
     `survey`, `adapt` and `watch` serve as the members of a `Store`.
     """
@@ -81,18 +81,21 @@ class DrivenData:
 
     @property
     def has_values(self) -> bool:
-        """Whether an update is judged by the values in the store's tables."""
+        """Whether a test of an update compares the values in this store's tables."""
         settings = self._run.nodes[0].settings
         is_wanted = settings.check_own_data and not settings.cache
         return is_wanted and issubclass(driver_for(settings.kind), ValueReader)
 
     def add_values(self, inventory: Inventory, store: str) -> None:
-        """Add all the store's tables to an inventory, under the name `store`."""
+        """Read the values in all the store's tables, to look for them again after an update.
+
+        They are added to `inventory`, under the name `store`.
+        """
         nodes = [node.name for node in self._run.nodes]
         add_store(inventory, store, nodes, self._connect, now_unix=self._services.clock.unix_now())
 
     def read_texts(self) -> Iterator[str]:
-        """Yield the texts in the store's tables, as far as the first node shows them."""
+        """Yield the text values in the store's SQL tables, as its first node returns them."""
         if not self.has_tables:
             return
         datasets = (self._last or self._ask(())).datasets
@@ -104,7 +107,7 @@ class DrivenData:
                         yield from TableReader.of(connection).read_texts(dataset)
 
     def find_texts(self, marker: str) -> Iterator[FoundText]:
-        """Yield the stored texts that contain `marker`, as far as the nodes show them in time."""
+        """Yield the store's text values that contain `marker`, as far as time allows."""
         if not issubclass(driver_for(self._run.nodes[0].settings.kind), TextFinder):
             return
         datasets = self._ask(()).datasets
@@ -117,7 +120,7 @@ class DrivenData:
                             yield from TextFinder.of(connection).find_texts(dataset, marker)
 
     def read_all(self) -> list[Reading]:
-        """Return a sample of each dataset that the store has now."""
+        """Return a sample of each table, topic or similar dataset that the store has now."""
         return read_samples(self._ask(()), self._connect)
 
     def _announce_once(self, line: str) -> None:
@@ -130,7 +133,10 @@ class DrivenData:
         return self._ask_original()
 
     def with_original(self, survey: StoreSurvey) -> StoreSurvey:
-        """Return a survey with the datasets that only the original has, in its memory."""
+        """Add to the list of a copied store's datasets those that only the original has.
+
+        The original keeps them only in memory, so they were not copied.
+        """
         names = {dataset.name for dataset in survey.datasets}
         if self.gaps is None:  # later, a trial may have lost them
             self.gaps = list(self._describe_gaps(survey))
@@ -156,7 +162,10 @@ class DrivenData:
             )
 
     def survey(self, away: Collection[str] = ()) -> StoreSurvey:
-        """Survey the nodes, and tell the user what they do not report."""
+        """Ask the store's nodes for their settings and datasets, and return the answers.
+
+        Also tell the user what the nodes do not report.
+        """
         self._last = survey = self._ask(away)
         self._seen |= {dataset.name: dataset for dataset in survey.datasets}
         for gap in () if away else describe_gaps(survey):
@@ -164,8 +173,9 @@ class DrivenData:
         return survey
 
     def adapt(self, stopped: Collection[str]) -> None:
-        """Choose the settings that are `auto` for a trial that stops these nodes.
+        """Choose how durably straybit stores its test data, to match the user's own data.
 
+        This resolves the settings that are `auto`, for a trial that stops the given nodes.
         A test keeps its topic if it can, since it may have asked for that topic's leader.
         """
         run = self._run
@@ -191,7 +201,10 @@ class DrivenData:
                 )
 
     def watch(self, away: Collection[str]) -> OwnDataWatch | None:
-        """Return a watch of the user's datasets, if the description asks for one."""
+        """Return an object that checks the user's data in this store for changes in a trial.
+
+        Return None if the description does not ask for that.
+        """
         settings = self._run.nodes[0].settings
         driver = driver_for(settings.kind)
         is_wanted = (settings.check_own_data or self.is_required) and not settings.cache
@@ -224,7 +237,10 @@ class DrivenData:
         )
 
     def _names_login(self, role: str) -> bool:
-        """Return whether a variable of another service is a role's name, or has it in a login."""
+        """Return whether another service seems to log in to the store as a given database role.
+
+        That is so if one of its environment variables is the role's name, or has it in a login.
+        """
         name = re.escape(role)
         pattern = re.compile(rf"^{name}$|://{name}[:@]|\b(user\w*|user id|uid)={name}\b", re.I)
         own = {container_of(node.name) for node in self._run.nodes}
@@ -233,7 +249,10 @@ class DrivenData:
         return any(pattern.search(value) for one in variables for value in one.values())
 
     def _find_writer(self) -> str:
-        """Return who else could write to the store, apart from its own software."""
+        """Return a phrase for who else could write to the store, such as another service.
+
+        The store's own software does not count.
+        """
         services, description = self._services, self._services.description
         own = [container_of(node.name) for node in self._run.nodes]
         software = services.known_store(own[0])
@@ -253,7 +272,7 @@ class DrivenData:
         return self._find_test_writer()
 
     def _find_test_writer(self) -> str:
-        """Return how the test could write to the store without the application."""
+        """Return a phrase if the test has had its own client connected to the store, or ""."""
         own = (container_of(node.name) for node in self._run.nodes)
         has_client = any(map(self._services.routes.has_had_client, own))
         return "a client of the test" if has_client else ""

@@ -23,7 +23,10 @@ from straybit.targets.compose.network.node_names import container_of
 
 
 class _Postponement(NamedTuple):
-    """A line in which a node has put off trimming its log, and the log's end when it was read."""
+    """A node's log line that says it has put off trimming its replication log.
+
+    `log_end` is the position of that replication log's end when the line was read.
+    """
 
     line: str = ""
     log_end: int = 0
@@ -68,7 +71,10 @@ class DrivenLog(ReplicationLog):
             raise UnsupportedError(describe_missing_logs(OUTRUN, missing))
 
     def why_not_drafted(self) -> str:
-        """Return why a test of a full copy would be slow or have no verdict, or ""."""
+        """Return why `init` should not draft a test in which a replica needs a full resync.
+
+        Such a test could be slow, or have no verdict. Return "" if nothing speaks against it.
+        """
         facts = self._facts
         try:
             for node in self._store.nodes:
@@ -87,8 +93,9 @@ class DrivenLog(ReplicationLog):
             return driver.log_size() or int(greeting.groupdict().get("size", 0))
 
     def _window_size(self, node: str) -> int:
-        """Return the size of a node's log window, as it logged at its start, or the default.
+        """Return how much of its replication log a node keeps for replicas that fall behind.
 
+        That is what it logged at its start, or else the default.
         Too small a default leads to no verdict.
         """
         lines = self._search(node, self._facts.window) if self._facts.window else []
@@ -117,10 +124,10 @@ class DrivenLog(ReplicationLog):
 
     @override
     def has_dropped(self, node: str, position: int) -> bool:
-        """Return whether a node can no longer send the log up to a position.
+        """Return whether a node has trimmed its replication log past the given position.
 
-        Only the last matching line counts: those from before a restored disk may name later
-        positions.
+        Only the last matching line of its output counts.
+        Those from before a restored disk may name later positions.
         """
         with self._driver(node) as driver:
             if (end := driver.window_end()) is not None:
@@ -132,7 +139,7 @@ class DrivenLog(ReplicationLog):
         return bool(lines) and int(lines[-1][1]["position"] or 0) > position
 
     def _find_postponement(self, node: str, position: int, driver: LogDriver) -> _Postponement:
-        """Return the latest time that a node put off trimming its log.
+        """Return a node's latest announcement that it has put off trimming its replication log.
 
         It has trimmed the log again once the window has passed the result's `log_end`.
         """
@@ -160,7 +167,7 @@ class DrivenLog(ReplicationLog):
         return lines[-1] if lines and lines[-1].at >= since else None
 
     def _search(self, node: str, pattern: str) -> list[tuple[float, re.Match[str]]]:
-        """Return the matches in the last lines of a node's output, each with its time."""
+        """Return a pattern's matches in the last lines of a node's output, with their times."""
         try:
             output = self._services.log(container_of(node))
         except BackendError as error:

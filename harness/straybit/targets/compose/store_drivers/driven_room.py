@@ -28,9 +28,9 @@ AskAll = Callable[[Callable[[_Driver], object]], Mapping[str, OSError]]
 
 
 class StoreInspector:
-    """An inspector that asks a store's nodes for their limits, on behalf of a `Room`.
+    """Asks a store's nodes how much straybit may write, and whether writing is safe at all.
 
-    `memory_limits` returns those of a node's container.
+    It does so on behalf of a `Room`. `memory_limits` returns those of a node's container.
     `say` gets a sentence for each thing that the servers do not tell.
     """
 
@@ -54,9 +54,9 @@ class StoreInspector:
         self._has_waited = False
 
     def await_answers(self) -> None:
-        """Wait a while for nodes that are still starting to answer.
+        """Wait a while until all of a store's nodes have said whether writing to them is safe.
 
-        After that, an error is their last word.
+        They may still be starting. After this wait, an error counts as a node's final answer.
         """
 
         def has_seen_all() -> bool:
@@ -67,7 +67,7 @@ class StoreInspector:
         self._has_waited = True
 
     def inspect(self) -> Inspection:
-        """Ask all nodes at once for their limits, and whether writing is safe."""
+        """Ask all nodes at once for their capacity limits, and whether writing to them is safe."""
         limits: dict[str, list[Limit]] = {}
         objections: dict[str, str] = {}
         already_unseen = set(self._unseen)
@@ -94,7 +94,7 @@ class StoreInspector:
         return Inspection(limits, next(filter(None, reasons), ""), silent=errors.keys())
 
     def _listeners_of(self, driver: _Driver) -> list[Listener]:
-        """Return the outside listeners that straybit's writes to a node would reach.
+        """Return who else would receive straybit's writes to a node, such as a subscriber.
 
         Don't ask again after a denied login: a server may log each one, or take seconds for it.
         """
@@ -109,7 +109,7 @@ class StoreInspector:
         return limits
 
     def _collect(self, driver: _Driver, find: Callable[[], Iterable[T]], question: str) -> list[T]:
-        """Return what the driver has found before the server refused to tell more."""
+        """Collect the results of a driver's query, up to where the server refuses to tell more."""
         found: list[T] = []
         try:
             for item in find():

@@ -62,8 +62,9 @@ _Driver = Driver[Any, Any]
 
 
 class DrivenStore:
-    """A store with a driver. Close it after its last use. Raises TargetError and BackendError.
+    """A store in running containers, which straybit reads and writes through its own driver.
 
+    Close it after its last use. Raises TargetError and BackendError.
     It `is_temporary` if straybit has created its containers and volumes, and will remove them.
     """
 
@@ -110,9 +111,9 @@ class DrivenStore:
         self.use(containers, settings)
 
     def use(self, containers: Sequence[str], settings: StoreSettings) -> None:
-        """Use these containers as the store's nodes from now on.
+        """Use the given containers as the store's nodes from now on.
 
-        One that has left may still have the password.
+        The logins of earlier nodes are kept, since only one that has left may have the password.
         """
         self.containers = containers
         self.settings = settings.for_nodes(len(self.containers))
@@ -146,7 +147,7 @@ class DrivenStore:
         return self._run.nodes
 
     def node_behind(self, proxy: str, port: int) -> StoreNode[Any]:
-        """Return a store node that stands for whichever server a proxy's port leads to."""
+        """Return a node object for connecting to a store through a port of the user's own proxy."""
         address = partial(self._services.routes.current, proxy, port)
         return replace(self.nodes[0], name=proxy, address=address, is_proxy=True, incarnation=int)
 
@@ -212,7 +213,7 @@ class DrivenStore:
             yield connection
 
     def errors_of(self, ask: Callable[[_Driver], object]) -> dict[str, OSError]:
-        """Ask all nodes at once, and return the error of each that has one."""
+        """Send a driver's request to all of a store's nodes at once; return the errors by node."""
 
         def error_of(node: str) -> OSError | None:
             try:
@@ -228,22 +229,25 @@ class DrivenStore:
     # -- before the first test ---------------------------------------------------------------------
 
     def try_login(self) -> dict[str, OSError]:
-        """Return the error of each node that answers no read."""
+        """Try to log in to each node of the store and read, and return the errors by node."""
         return self.errors_of(lambda driver: driver.require_login())
 
     def explain_login(self, errors: Mapping[str, OSError]) -> str:
-        """Return a message for the errors of `try_login`."""
+        """Return a message that explains why logging in to a store's nodes has failed."""
         return explain_login(self.name, self.settings, errors)
 
     def why_unsafe(self) -> str:
-        """Return why nothing may be written, or an empty string. Call it before the first write."""
+        """Return why straybit must not write to this store, or an empty string.
+
+        Call this before the first write.
+        """
         self._inspector.await_answers()
         return self._room.review()
 
     def has_leader(self) -> bool:
         """Return whether the store has a leader, which it lacks if all nodes are equal.
 
-        That is so under Galera.
+        All nodes are equal under Galera, for example.
         """
         return len(self._nodes) == 1 or bool(self.errors_of(lambda one: one.require_leader()))
 
@@ -262,9 +266,9 @@ class DrivenStore:
         return None
 
     def save_points(self) -> dict[str, str]:
-        """Return the mount point to which each node says that it will save when it stops.
+        """Return the mount point to which each node says that it will save its data on shutdown.
 
-        A folder outside all mounts stands for itself.
+        For a folder outside all mounts, return the folder itself.
         """
         if not issubclass(self._driver, LateSaver):
             return {}
@@ -277,7 +281,7 @@ class DrivenStore:
         return points
 
     def survey(self, away: Collection[str] = ()) -> StoreSurvey:
-        """Ask the nodes that are not `away` about their settings, roles and data."""
+        """Ask the store's nodes about their settings, roles and data. Skip those `away`."""
         survey = survey_store(self.name, self._run.nodes, self._probing, away=away)
         survey = driven_survey.complete(survey, self._facts, self._services)
         return msgspec.structs.replace(
@@ -287,15 +291,21 @@ class DrivenStore:
         )
 
     def read_in_original(self, dataset: Dataset) -> Reading:
-        """Read a few items of a dataset in the original store. Raises EngineError."""
+        """Read a few items of a table or topic in the user's original store, not in the copy.
+
+        Raises EngineError.
+        """
         return read_dataset_in_original(dataset, self.nodes, self._services)
 
     def describe_gaps(self) -> list[str]:
-        """Return a sentence for the data of the original that a copy lacks."""
+        """Return a sentence for each part of the original store's data that its copy lacks."""
         return self.data.gaps or []
 
     def new_store(self) -> Store:
-        """Return a `Store` through which the workloads use these nodes. Its nodes must work."""
+        """Return the `Store` object through which workloads read and write this store.
+
+        The store's nodes must be working.
+        """
         settings = self.settings
         kinds = self._driver.kinds
         if self._driver.always_has_leader or self.has_leader():
@@ -331,7 +341,7 @@ class DrivenStore:
         return DrivenLog(store, facts, services=self._services, is_temporary=self._is_temporary)
 
     def why_no_copy_test(self) -> str:
-        """Return why no test of a full copy should be drafted for this store, or ""."""
+        """Return why `init` should not draft a test of a replica's full resync, or ""."""
         if not issubclass(self._driver, LogDriver):
             return ""
         if not self.errors_of(lambda one: one.require_leader()):
@@ -342,7 +352,7 @@ class DrivenStore:
     # -- during tests, and after them --------------------------------------------------------------
 
     def why_unhealthy(self, container: str) -> str:
-        """Return how a node fails to work with its peers, or an empty string."""
+        """Return why a store's node is unhealthy according to its driver, or an empty string."""
         try:
             with self._probing(node_of(container, list(self._services))) as driver:
                 driver.require_health()
@@ -351,12 +361,18 @@ class DrivenStore:
         return ""
 
     def has_capability(self, capability: type) -> bool:
-        """Return whether the store's driver has a capability from `stores/capabilities.py`."""
+        """Return whether the store's driver implements an optional interface (a capability).
+
+        These are defined in `stores/capabilities.py`.
+        """
         return issubclass(self._driver, capability)
 
     @contextmanager
     def backed_up(self) -> Iterator[None]:
-        """Write to two tables, and always compare the user's data, during the block."""
+        """Set the store up for the test of a backup, during a `with` block.
+
+        The workload then writes to two tables, and the user's data is always compared.
+        """
         before = self._run.has_two_tables
         self._run.has_two_tables = self.data.is_required = True
         try:
@@ -365,14 +381,17 @@ class DrivenStore:
             self._run.has_two_tables = self.data.is_required = before
 
     def flush(self, container: str) -> None:
-        """Let a node write its data to its files, if it answers."""
+        """Ask a store's node to flush its data to disk. Ignore a node that does not answer."""
         node = node_of(container, list(self._services))
         with suppress(OSError), closing(self._connect(node, OPERATION_TIMEOUT_S)) as driver:
             if isinstance(driver, Flusher):
                 driver.flush()
 
     def remove_data(self) -> str:
-        """Remove what this run has written. Return a sentence if some of it is left."""
+        """Remove the test data that this run has written to the store.
+
+        Return a sentence if some of it is left.
+        """
         if not self._stores:  # it has written nothing, and even a removal could reach others
             return ""
         left = f"The data in {self.name} whose name begins with {self._run.name} is left"
@@ -395,7 +414,7 @@ class DrivenStore:
         return ""
 
     def close(self) -> None:
-        """Close all connections."""
+        """Close all connections to the store's nodes."""
         self._pool.close()
         for store in self._stores:
             store.close()

@@ -18,7 +18,10 @@ _INCLUDE = re.compile(r"(?m)^[^#\n]*\binclude\b")
 
 
 def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) -> StoreSurvey:
-    """Add what no server reports to a survey: settings from files, and images as versions."""
+    """Complete what a store's nodes have reported about themselves, from their containers.
+
+    Add settings from configuration files, and the image where a node reports no version.
+    """
     nodes = {}
     for name, node in survey.nodes.items():
         container = container_of(name)
@@ -30,7 +33,7 @@ def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) 
 
 
 def with_files(node: NodeSurvey, facts: KnownStore, files: list[str]) -> NodeSurvey:
-    """Return a node's survey with the settings that its configuration files show.
+    """Add the settings in a node's configuration files to what it has reported about itself.
 
     A default only counts if every file was read, and includes no other.
     """
@@ -47,7 +50,7 @@ def with_files(node: NodeSurvey, facts: KnownStore, files: list[str]) -> NodeSur
 
 
 def describe_gaps(survey: StoreSurvey) -> Iterator[str]:
-    """Yield a sentence for each missing part of a survey that a result could have used."""
+    """Yield a sentence for the settings and the data of a store that straybit could not read."""
     nodes = survey.nodes
     if unread := [name for name in nodes if "settings" in nodes[name].unseen]:
         error = nodes[unread[0]].unseen["settings"]

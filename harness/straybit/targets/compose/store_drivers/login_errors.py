@@ -11,7 +11,7 @@ from straybit.stores.settings import StoreSettings
 
 
 def explain_login(store: str, settings: StoreSettings, errors: Mapping[str, OSError]) -> str:
-    """Return the most telling error of any node, and the settings that could be its cause."""
+    """Explain failed logins to a store: the most telling error, and which settings to check."""
     node, error = min(errors.items(), key=lambda pair: _vagueness(pair[1]))
     reason = describe_error(error).rstrip(".")
     if isinstance(error, LoginError):

@@ -39,9 +39,9 @@ _Route = Callable[[str, int], tuple[str, int]]
 def read_original(
     name: str, copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> VolatileData:
-    """Return the volatile data in the originals of these nodes, if those are running.
+    """Read the data that the user's original store keeps only in memory, and a copy lacks.
 
-    Raises EngineError.
+    This asks the originals of the given nodes, if those are running. Raises EngineError.
     """
     if not (present := _with_originals(copies, services)):
         return VolatileData()
@@ -55,7 +55,10 @@ def read_original(
 def read_dataset_in_original(
     dataset: Dataset, copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> Reading:
-    """Read a few items of a dataset in the original, if that is possible. Raises EngineError."""
+    """Read a few items of a table or topic in the user's original store, if that is possible.
+
+    Raises EngineError.
+    """
     if not (present := _with_originals(copies, services)) or copies[0].settings.host:
         return Reading()
     with _reaching(present, services) as (nodes, connect):
@@ -67,7 +70,10 @@ def works_in_original(
     copies: Sequence[StoreNode[Any]],
     services: ComposeServices,
 ) -> bool:
-    """Return whether the original of the first node answers a question without an error."""
+    """Return whether a driver's request succeeds on the user's original store.
+
+    It is sent to the original of the first of the given nodes.
+    """
     if not (present := _with_originals(copies, services)) or copies[0].settings.host:
         return False
     with suppress(OSError, EngineError), _reaching(present, services) as (nodes, connect):
@@ -93,7 +99,7 @@ def _with_originals(
 def _reaching(
     copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> Iterator[tuple[list[StoreNode[Any]], Callable[[str, float], Driver[Any, Any]]]]:
-    """Yield the original's counterparts of these nodes, and a function that connects to one."""
+    """Yield the original's nodes that match those of a copy, and a function to connect to them."""
     driver = driver_for(copies[0].settings.kind)
     with _open_route(services) as route:
         run: StoreRun[Any] = StoreRun()
@@ -104,9 +110,10 @@ def _reaching(
 
 @contextmanager
 def _open_route(services: ComposeServices) -> Iterator[_Route]:
-    """Yield a function that returns a route to a port of the original's containers.
+    """Yield a function that returns an address at which to reach a port of the original.
 
-    They are reached from the engine's host. No container joins their namespaces.
+    The original's containers are reached from the engine's host.
+    No container joins their namespaces.
     """
     engine = services.application.engine
     if has_bridge_here(engine):

@@ -38,7 +38,10 @@ _ROLE = _Question(lambda driver: driver.require_leader(), FollowerError, "takes 
 
 
 def describe_regression(store: DrivenStore, services: ComposeServices) -> str:
-    """Return what works in the original of a store and not in its copy, or an empty string."""
+    """Describe a login or a role that works in the original store, but not in its copy.
+
+    The original would lose it at its next start. Return "" if there is none.
+    """
     # A cluster may lack a leader for many other reasons.
     for ask, refusal, predicate in [_LOGIN, _ROLE] if len(store.nodes) == 1 else [_LOGIN]:
         error = store.errors_of(ask).get(store.nodes[0].name)

@@ -7,12 +7,15 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 
 def is_store(services: ComposeServices, name: str) -> bool:
-    """Return whether a container has a driver, or runs a store that straybit knows."""
+    """Return whether a container runs a store: one with a driver, or one that straybit knows."""
     return service_of(name) in services.description.driven or bool(services.known_store(name))
 
 
 def find_started(services: ComposeServices, since_unix: float) -> tuple[str, ...]:
-    """Return the services and jobs, apart from stores, that have started. Raises EngineError."""
+    """Return the services, other than stores, that have started since a given Unix time.
+
+    One-off services count, too. Raises EngineError.
+    """
     application = services.application
     started = set()
     for name, summary in application.by_name().items():
