@@ -14,7 +14,7 @@ from straybit.targets.compose.evidence.original_data import ServiceFolder
 
 @dataclass(frozen=True)
 class LeftBehind:
-    """What the new container of a service lacks, or cannot find."""
+    """The data that a service loses, or no longer finds, when its container is recreated."""
 
     service: str
     unmounted: Sequence[DataFolder] = ()
@@ -27,12 +27,12 @@ class LeftBehind:
     """The mount points of lasting volumes that hold no data."""
 
     def points(self) -> list[str]:
-        """Return the mount points at which the service needs a volume."""
+        """Return the mount points at which a service needs a volume to keep its data."""
         return sorted({folder.point for folder in (*self.unmounted, *self.anonymous)})
 
 
 def diagnose(containers: Sequence[LeftBehind], edits: AdvisedEdits) -> Cause | None:
-    """Return why new containers lack data, or None if all has reached them."""
+    """Return why recreated containers lack data, with a remedy; None if they have it all."""
     lacking = (one for one in containers if one.points() or one.named_after_host)
     services = list({one.service: one for one in lacking}.values())
     if not services:

@@ -34,7 +34,7 @@ OTHER_PORTS_S = 15.0
 
 
 class NewNode(ClusterChange):
-    """A service that joins a copy's cluster as a new node. This implements `Arrival`."""
+    """An operation that adds a node to a copy's cluster. This implements `Arrival`."""
 
     def __init__(
         self, system: ComposeSystem, service: str, fault: str, *, like: str | None, port: int | None
@@ -56,7 +56,7 @@ class NewNode(ClusterChange):
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
-        """Return the mount points that get new volumes, and those shared with other nodes."""
+        """Return the mount points where a joining node gets new volumes, and those it shares."""
         disks = self._system.disks
         of_nodes = volumes_in(*disks.nodes().values())
         peers_mounts = disks.nodes().get(container_of(self.peer), {})
@@ -82,14 +82,17 @@ class NewNode(ClusterChange):
 
     @override
     def prepare(self) -> None:
-        """Create the new node's container. Compose may have to build or pull the image."""
+        """Create the container of the node that joins the cluster.
+
+        Compose may have to build or pull the image.
+        """
         super().prepare()
         with self._explaining(), waiting_for(f"a container of {self._name}"), DeferredSignals():
             existing = self._copy.by_name().get(self._name)
             self._id = self._create_like(existing.id) if existing else self._create()
 
     def _create_like(self, id: str) -> str:
-        """Create a container like the service's stopped one, but with empty volumes."""
+        """Create a container like a service's stopped one, but with empty volumes."""
         mounts = self._engine.inspect(id, f"{self._name} cannot be inspected").mounts
         points = {mount.destination.rstrip("/") for mount in mounts if mount.is_writable}
         return create_substitute(
@@ -117,7 +120,10 @@ class NewNode(ClusterChange):
         return self._copy.by_name()[name].id
 
     def _missing_volumes(self) -> Iterator[str]:
-        """Yield the named volumes that compose may create, such as one that the node only reads."""
+        """Yield the named volumes of the compose file that compose has yet to create.
+
+        An example is one that the joining node only reads.
+        """
         existing = list_volumes(self._engine)
         for key, volume in self._model.get("volumes", {}).items():
             if not volume.get("external") and volume["name"] not in existing:
@@ -126,7 +132,7 @@ class NewNode(ClusterChange):
     # -- during it ---------------------------------------------------------------------------------
 
     def perform(self) -> None:
-        """Start the new node, and add it to the description and to its store."""
+        """Start the node that joins the cluster, and add it to the description and its store."""
         name, services = self._name, self._services
         with self._explaining(), DeferredSignals():
             services.admit(name, self._id)
@@ -147,9 +153,9 @@ class NewNode(ClusterChange):
                 store.use([*store.containers, name], settings)
 
     def is_starting(self) -> bool:
-        """Return whether the new node runs, but does not listen yet.
+        """Return whether a node that joins the cluster runs, but does not listen on a port yet.
 
-        Raises InvalidTrial if it only listens where its driver does not look.
+        Raises InvalidTrial if it only listens on ports that its driver does not use.
         """
         name, services = self._name, self._services
         if not services.running(name):
@@ -170,14 +176,17 @@ class NewNode(ClusterChange):
         return True
 
     def await_start(self) -> None:
-        """Wait until the new node listens, for as long as a node may take to start."""
+        """Wait until a node that joins the cluster listens, or its time to start is up."""
         timeout_s = self._services.start_timeout_s
         with waiting_for(f"{self._name} to listen", timeout_s):
             LIVE.wait_until(lambda: not self.is_starting(), timeout_s, every_s=START_POLL_S)
 
     @contextmanager
     def cut_off(self, *, from_test: bool) -> Iterator[None]:
-        """Cut the new node off from all others during a block, with `from_test` from any host."""
+        """Cut a node that joins the cluster off from all other nodes during a `with` block.
+
+        With `from_test`, it reaches no host at all.
+        """
         node = self._host.node_of(self._name)
         with self._explaining():
             others = set(self._host.require_attachment().sidecars.book.services) - {node}
@@ -188,7 +197,10 @@ class NewNode(ClusterChange):
                 yield
 
     def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
-        """Return a pattern's matches in the new node's own volumes, or in its shared ones."""
+        """Return the strings that match a pattern in the volumes of a newly added node.
+
+        `shared` selects the volumes that it shares with other nodes, instead of its own.
+        """
         details = self._services.details
         others = (details[name] for name in self._services.names if name != self._name)
         in_common = {volume for container in others for volume in container.volumes}
@@ -218,7 +230,10 @@ def _require_absent(services: ComposeServices, service: str, model: Model) -> No
 
 
 def _choose_peer(services: ComposeServices, service: Model) -> str:
-    """Return a node with data that comes from the same image, if all those are alike."""
+    """Choose an existing node whose description a joining service should get.
+
+    It must hold data and have the same image. Refuse if such nodes differ in their roles.
+    """
     description, models = services.description, services.application.model["services"]
     with_data = [
         name for name in services.names if name in {*description.driven, *description.read}

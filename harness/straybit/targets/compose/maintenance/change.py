@@ -9,7 +9,10 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class ClusterChange:
-    """A change of a copy's containers. Raises FlipIdError for the user's own."""
+    """The base class of operations that add, remove or replace the containers of a copy.
+
+    Raises FlipIdError if the containers are the user's own.
+    """
 
     def __init__(self, system: ComposeSystem, fault: str) -> None:
         self._copy = system.require_copy(fault)
@@ -20,6 +23,6 @@ class ClusterChange:
         self._explaining = partial(explaining, fault)
 
     def prepare(self) -> None:
-        """Prepare for new containers, after which no later test may use this copy."""
+        """Prepare the copy for changes to its containers. No later test may then use it."""
         with self._explaining():
             self._system.disks.prepare_new_containers()

@@ -14,7 +14,10 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Departure(ClusterChange):
-    """A node that leaves a copy's cluster for good. This implements `MemberChange`."""
+    """An operation that removes a node from a copy's cluster for good.
+
+    This implements `MemberChange`.
+    """
 
     def __init__(self, system: ComposeSystem, node: str, fault: str) -> None:
         super().__init__(system, fault)
@@ -30,14 +33,17 @@ class Departure(ClusterChange):
 
     @override
     def prepare(self) -> None:
-        """Prepare the departure. From now on, the test's commands may make the node exit."""
+        """Prepare to remove a node from the cluster.
+
+        From now on, the test's commands may make that node exit.
+        """
         super().prepare()
         services = self._services
         services.leaving.add(self._name)
         services.baseline_states.pop(self._name, None)
 
     def perform(self) -> None:
-        """Stop the node, and remove it from the tested containers and from its store."""
+        """Stop a node that leaves the cluster, and remove it from the test and from its store."""
         services = self._services
         gone = services.with_guests([self._name])
         with self._explaining(), DeferredSignals():

@@ -13,7 +13,10 @@ from straybit.targets.compose.description.description import Description
 def with_service(
     description: Description, service: str, *, like: str, port: int | None
 ) -> Description:
-    """Return a description in which a new service is like another, except for `traffic`."""
+    """Return a description with a new service, which gets the settings of an existing one.
+
+    Only the `traffic` command is not copied.
+    """
 
     def extended(services: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(dict.fromkeys([*services, service])) if like in services else services
@@ -33,7 +36,10 @@ def with_service(
 
 
 def role_of(description: Description, service: str) -> Iterable[str]:
-    """Yield the stores and groups of a service. Nodes with the same ones are alike."""
+    """Yield the stores and groups to which a service belongs, which make up its role.
+
+    Nodes with the same ones are alike.
+    """
     yield from (
         f"stores.{name}" for name, store in description.stores.items() if service in store.nodes
     )

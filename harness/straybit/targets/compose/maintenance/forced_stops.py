@@ -16,7 +16,7 @@ from straybit.targets.compose.containers.succession import signal_number
 
 @dataclass(frozen=True, kw_only=True)
 class Stop(Examiner):
-    """The clean stop of a node, which got the signal `sent`, and exited with `status`."""
+    """A record of a node's graceful stop: it got the signal `sent`, and exited with `status`."""
 
     node: str
     sent: str
@@ -26,7 +26,7 @@ class Stop(Examiner):
 
     @classmethod
     def of(cls, containers: ComposeContainers, name: str, node: str) -> Stop:
-        """Return the stop of a container that has just exited."""
+        """Return a record of how a container that was just asked to stop has exited."""
         exit = containers.ended(name)
         return cls(
             node=node,
@@ -41,7 +41,7 @@ class Stop(Examiner):
         return self.status == -signal.SIGKILL and signal_number(self.sent) != signal.SIGKILL
 
     def describe(self) -> str:
-        """Return a line if the stop ended with the server being killed, or an empty string."""
+        """Return a line if a graceful stop ended with the server being killed, or ""."""
         diagnosis = self.diagnose()
         advice = "Check its `stop_signal` and `stop_grace_period`"
         if diagnosis and diagnosis.remedy:
@@ -54,7 +54,7 @@ class Stop(Examiner):
         )
 
     def diagnose(self) -> Cause | None:
-        """Return why the server has never got the signal, if that is so."""
+        """Return why a container's stop signal never reached its server, or None if it did."""
         first, node, number = self.first, self.node, signal_number(self.sent)
         if first is None or number is None:
             return None

@@ -27,8 +27,9 @@ def find_left_behind(
     old: Mapping[str, ContainerDetails],
     in_layers: Mapping[str, Sequence[DataFolder]] = {},
 ) -> list[LeftBehind]:
-    """Compare the `old` container of each name with its current one. Raises BackendError.
+    """Find the data that was left behind when containers were replaced by new ones.
 
+    This compares the `old` container of each name with its current one. Raises BackendError.
     For those that are gone, `in_layers` has what `find_in_own_layer` has returned.
     """
     with disks.reading(volumes_in(*map(mounts_of, old.values()))) as agent:
@@ -39,9 +40,10 @@ def find_left_behind(
 def find_in_own_layer(
     services: ComposeServices, name: str, details: ContainerDetails, *, save_point: str = ""
 ) -> list[DataFolder]:
-    """Return the data folders of a container that are in no mount. Raises BackendError.
+    """Return the folders in which a container keeps data outside all mounts.
 
-    One that still runs may have no file yet. For its `save_point`, see `DrivenStore.save_points`.
+    A container that still runs may have no file there yet. Raises BackendError.
+    For its `save_point`, see `DrivenStore.save_points`.
     """
     engine, store = services.application.engine, services.known_store(name)
     if store is not None:
@@ -82,7 +84,7 @@ class _OldContainer:
         )
 
     def _folders_in_volumes(self) -> Iterator[DataFolder]:
-        """Yield the data folders in the old container's volumes.
+        """Yield the folders that hold data in the volumes of a container that was replaced.
 
         In a store that straybit does not know, only the workload's data can be recognised.
         """

@@ -9,14 +9,20 @@ from straybit.targets.compose.description.links import Model
 
 
 class StartOrder:
-    """The order of containers by their `depends_on`, and otherwise by their `names`."""
+    """The order in which compose starts and stops containers, according to `depends_on`.
+
+    Otherwise, they keep the order of `names`.
+    """
 
     def __init__(self, names: Sequence[str], services: Mapping[str, Model]) -> None:
         self._names = names
         self._services = services
 
     def starts(self) -> Iterator[str]:
-        """Yield each container after those that it depends on. Compose allows no cycle."""
+        """Yield the containers in the order to start them: each after those that it depends on.
+
+        Compose allows no cycle.
+        """
         waiting = list(self._names)
         while waiting:
             name = next(name for name in waiting if not self._needs(name, among=waiting))
@@ -24,7 +30,7 @@ class StartOrder:
             yield name
 
     def stops(self) -> Iterator[list[str]]:
-        """Yield the containers that stop together, before those that they depend on."""
+        """Yield the groups of containers to stop together, each before those it depends on."""
         running = list(self._names)
         while running:
             needed = {one for name in running for one in self._needs(name, among=running)}

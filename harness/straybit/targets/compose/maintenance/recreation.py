@@ -18,7 +18,10 @@ from straybit.waiting import waiting_for
 
 
 class ContainerRecreation(Substitution):
-    """New containers that replace some nodes at once. This implements `Recreation`."""
+    """Replaces some nodes' containers at once, as `docker compose down` and `up` would.
+
+    This implements `Recreation`.
+    """
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
         super().__init__(system, nodes, fault)
@@ -32,7 +35,7 @@ class ContainerRecreation(Substitution):
         return StartOrder(names, self._services.application.model["services"])
 
     def stop(self) -> None:
-        """Create the new containers, and stop the old ones in compose's order."""
+        """Create replacement containers for the nodes, and stop the old ones in compose's order."""
         services = self._services
         with self._explaining():
             for name in self._names:
@@ -41,7 +44,7 @@ class ContainerRecreation(Substitution):
                 stop_gracefully(services, names)
 
     def start(self) -> None:
-        """Start the new containers in compose's order, unless that has happened."""
+        """Start the nodes' replacement containers in compose's order, unless that has happened."""
         if not self._staged:
             return
         with self._explaining():

@@ -33,7 +33,10 @@ _SHORT_ID_LENGTH = 12
 
 
 def own_config(container: Reply, image: Reply, service: Model) -> dict[str, Any]:
-    """Return the `Config` without what only the image has set. `service` is from compose."""
+    """Return a container's Docker `Config` without the values that only come from its image.
+
+    `service` is the container's entry in the compose file.
+    """
     config = dict(container["Config"])
     defaults = image.get("Config") or {}
     for key, in_compose in _COMPOSE_KEYS.items():
@@ -63,7 +66,7 @@ def _short_id(container: Reply) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class MountChanges:
-    """The mount points that differ in a new container.
+    """The mount points at which a replacement container differs from the container it replaces.
 
     The `emptied` ones get a new volume. The `dropped` ones get no mount unless the image has one.
     """
@@ -119,7 +122,7 @@ def _volumes_of(image: Reply) -> set[str]:
 
 
 def host_config(container: Reply, changes: MountChanges) -> dict[str, Any]:
-    """Return the `HostConfig` with the same mounts, apart from these changes."""
+    """Return the Docker `HostConfig` for a container's replacement, with some mounts changed."""
     config = dict(container["HostConfig"])
     mounts = {mount["Target"].rstrip("/"): mount for mount in config.get("Mounts") or ()}
     binds = {bind.split(":")[:2][-1].rstrip("/"): bind for bind in config.get("Binds") or ()}
@@ -139,7 +142,7 @@ def host_config(container: Reply, changes: MountChanges) -> dict[str, Any]:
 
 
 def endpoints(container: Reply, service: Model) -> dict[str, dict[str, Any]]:
-    """Return a container's settings in each network, for the one that replaces it.
+    """Return a container's network settings, such as aliases, for the one that replaces it.
 
     The old name becomes an alias, since compose would give a new container the same name.
     """
@@ -157,6 +160,6 @@ def endpoints(container: Reply, service: Model) -> dict[str, dict[str, Any]]:
 
 
 def injected_files(container: Reply, service: Model) -> list[str]:
-    """Return the `configs` and `secrets` that compose has copied into a container's own layer."""
+    """Return the paths of the `configs` and `secrets` that compose has copied into a container."""
     mounted = {mount["Destination"] for mount in container["Mounts"]}
     return [path for path in list_granted_files(service) if path not in mounted]

@@ -34,8 +34,9 @@ def create_substitute(
     files_from: str = "",
     adjust: Callable[[dict[str, Any]], dict[str, Any]] = dict,
 ) -> str:
-    """Return the id of a new container that lasts as long as the copy. Raises EngineError.
+    """Create a container with the settings of an existing one, and return its id.
 
+    It lasts as long as the copy of the application. Raises EngineError.
     `adjust` can change the request that creates it.
     `files_from` is another container that has its `configs` and `secrets`.
     """
@@ -57,7 +58,7 @@ def create_substitute(
 
 
 def copy_file(source: str, target: str, path: str, api: APIClient) -> None:
-    """Copy a file between containers, and create its folders.
+    """Copy a file from one container to another, and create its parent folders there.
 
     With its whole path in the archive, it gets its folders.
     """

@@ -24,7 +24,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Substitution(ClusterChange, Examiner):
-    """New containers for `nodes`."""
+    """The base class of operations that replace the containers of some nodes with new ones."""
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], fault: str) -> None:
         super().__init__(system, fault)
@@ -61,12 +61,15 @@ class Substitution(ClusterChange, Examiner):
             self._services.switch(name, self._staged.pop(name))
 
     def diagnose(self) -> Cause | None:
-        """Return the cause if the new containers lack data. Call this after the last start."""
+        """Return why replacement containers lack data that the old ones had, or None.
+
+        Call this after the last of them has started.
+        """
         return self._diagnosis
 
     @cached_property
     def _diagnosis(self) -> Cause | None:
-        """The cause of missing data, which is searched for once for the faults of all nodes."""
+        """Why replacement containers lack data. It is looked up once for all nodes."""
         with suppress(BackendError):  # advice must not change a verdict
             left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
             return diagnose(left_behind, self._system.backend.edits)

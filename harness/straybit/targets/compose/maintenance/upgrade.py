@@ -15,7 +15,10 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class Upgrade(Substitution):
-    """New containers on another image, one node at a time. This implements `ImageChange`."""
+    """A rolling upgrade, which moves nodes to another container image one at a time.
+
+    This implements `ImageChange`.
+    """
 
     def __init__(self, system: ComposeSystem, nodes: Sequence[str], image: str, fault: str) -> None:
         super().__init__(system, nodes, fault)
@@ -24,7 +27,7 @@ class Upgrade(Substitution):
         self._image = image
 
     def stage(self, node: str) -> bool:
-        """Create a node's new container while the old one runs.
+        """Create a node's container with the new image, while its old container still runs.
 
         Return whether the image differs.
         """
@@ -41,7 +44,7 @@ class Upgrade(Substitution):
         return bool(old.image != self._new_image["Id"])
 
     def start(self, node: str) -> None:
-        """Start a stopped node in its new container."""
+        """Start a stopped node in the container that was created for it with the new image."""
         name = container_of(node)
         with self._explaining(), DeferredSignals():
             self._switch(name)

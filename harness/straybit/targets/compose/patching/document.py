@@ -35,9 +35,9 @@ _PROPERTIES = re.compile(r"(?:[&!]\S*\s+|#.*\s+)*")
 
 
 class Document:
-    """The text of one YAML document. Each edit returns a new `Document`.
+    """The text of a YAML document, with edits that keep its formatting and comments.
 
-    The constructor and the edits raise PatchError.
+    Each edit returns a new `Document`. The constructor and the edits raise PatchError.
     """
 
     def __init__(self, text: str) -> None:
@@ -48,7 +48,7 @@ class Document:
     # -- reading -----------------------------------------------------------------------------------
 
     def get(self, path: Path) -> Any:  # noqa: ANN401 - like `Node.meaning`
-        """Return the meaning of a value, or None if there is none."""
+        """Return the parsed value at a path of keys in the YAML document, or None."""
         value = self._root.meaning
         for name in path:
             if isinstance(value, list) and isinstance(name, int):
@@ -58,16 +58,19 @@ class Document:
         return value
 
     def list_tags(self, path: Path) -> list[str]:
-        """Return the tags on the way to a value, such as `!reset`."""
+        """Return the YAML tags, such as `!reset`, along a path of keys."""
         return [value.tag for _, value in self._descend(path) if value.tag]
 
     def is_inherited(self, path: Path) -> bool:
-        """Return whether a value that exists comes from an alias or a merge."""
+        """Return whether the existing value at a path comes from a YAML alias or merge key."""
         entries = self._descend(path)
         return len(entries) <= len(path) or entries[-1][1].kind is Kind.ALIAS
 
     def _descend(self, path: Path) -> list[tuple[Node, Node]]:
-        """Return the root, and each entry of a path as far as it is written in its own place."""
+        """Return the YAML entries along a path of keys, starting with the root.
+
+        Stop at the first one that is not written in its own place, as behind an alias.
+        """
         entries = [(self._root, self._root)]
         for name in path:
             if (entry := entries[-1][1].find(name)) is None:
@@ -83,7 +86,10 @@ class Document:
     # -- edits -------------------------------------------------------------------------------------
 
     def set(self, path: Path, value: Value) -> Document:
-        """Give a path a value. The mappings that lead to it are added if they are missing."""
+        """Return the YAML document with a new value at a path of keys.
+
+        The mappings that lead to it are added if they are missing.
+        """
         parent, name = path[:-1], path[-1]
         if value is not None and self.get(path) == as_parsed(value):
             return self
@@ -99,7 +105,7 @@ class Document:
         return self._choose(texts, path, lambda _: as_parsed(value))
 
     def append(self, path: Path, item: Value) -> Document:
-        """Add an item to a list, which is added if it is missing."""
+        """Return the YAML document with an item appended to a list, which is added if missing."""
         if self.get(path) is None:
             return self.set(path, [item])
         _, holder = self._find(path)
@@ -113,7 +119,10 @@ class Document:
         return self._choose(texts, path, lambda items: [*items, as_parsed(item)])
 
     def remove(self, path: Path) -> Document:
-        """Remove a key or an item. If that is the last item of a list, remove the list."""
+        """Return the YAML document without the key or the list item at a path.
+
+        If that is the last item of a list, the list is removed.
+        """
         parent, name = path[:-1], path[-1]
         if isinstance(name, int) and len(self.get(parent)) == 1:
             self._find(path)
@@ -128,7 +137,10 @@ class Document:
         return self._choose(texts, parent, partial(_without, name))
 
     def reword(self, path: Path, change: Callable[[str], str]) -> Document:
-        """Change a string inside its quotes. `change` gets both its spelling and its meaning."""
+        """Return the YAML document with a string changed, in its existing style of quotes.
+
+        `change` is applied both to the string's source text and to its parsed value.
+        """
         _, node = self._find(path)
         start, end = self._content_start(node), node.end
         if self.text[start] in "'\"":
@@ -137,7 +149,10 @@ class Document:
         return self._choose([text], path, change)
 
     def _choose(self, texts: Iterable[str], path: Path, change: Callable[[Any], Any]) -> Document:
-        """Return the first edited text that differs in meaning only by one change at a path."""
+        """Return the first candidate text of a YAML edit that has exactly the wanted effect.
+
+        Once parsed, it must differ from the document only by `change` at `path`.
+        """
         wanted = _changed(self._root.meaning, path, change)
         reason = _UNUSUAL
         for text in texts:
@@ -177,7 +192,10 @@ class Document:
         return self._splice(last.end, last.end, comma + spelled)
 
     def _add_to_block(self, holder: Node, lines: Iterable[str]) -> Iterator[str]:
-        """Yield the text with more lines in a mapping or a list: at its end, if possible."""
+        """Yield candidate YAML texts with more lines in a block mapping or a block list.
+
+        Those that have the lines at its end come first.
+        """
         lines = list(lines)
         column = self._column(self._content_start(holder))
         end = self._line_end(self._content_end(holder))
@@ -210,14 +228,17 @@ class Document:
         return properties.end() if properties else node.start
 
     def _content_end(self, node: Node) -> int:
-        """Return the end of a node, without the empty lines after a block of text."""
+        """Return the index at which a YAML value's text ends, without trailing blank lines."""
         return node.start + len(self.text[node.start : node.end].rstrip())
 
     def _line_start(self, index: int) -> int:
         return self.text.rfind("\n", 0, index) + 1
 
     def _line_end(self, end: int) -> int:
-        """Return where the line after a value begins. A block of text includes its line break."""
+        """Return the index of the start of the line after a YAML value that ends at `end`.
+
+        A block scalar includes its own line break.
+        """
         return self.text.find("\n", end - 1) + 1 or len(self.text)
 
     def _above_comments(self, start: int) -> int:
@@ -230,7 +251,7 @@ class Document:
 
     @property
     def _step(self) -> str:
-        """One level of indentation, as the file has it."""
+        """The spaces that make one level of indentation in this YAML file."""
         for key, value in self._root.entries:
             if value.entries and not value.is_flow:
                 return " " * (self._column(value.children[0].start) - self._column(key.start))
@@ -238,7 +259,10 @@ class Document:
 
 
 def _changed(meaning: Any, path: Path, change: Callable[[Any], Any]) -> Any:  # noqa: ANN401 - like `Node.meaning`
-    """Return a copy with one value changed. What shares that value keeps the old one."""
+    """Return a copy of nested dictionaries and lists, with the value at one path changed.
+
+    Other places that share that value, as through a YAML alias, keep the old one.
+    """
     if not path:
         return change(meaning)
     name, copy = path[0], meaning.copy()

@@ -17,9 +17,10 @@ _VALUE = re.compile(r"\w+$")
 
 
 def add_flag(stack: Stack, flag: StoreFlag, image_command: Sequence[str]) -> Stack:
-    """Return the files with a flag added to a service's command, if that is the server.
+    """Return the compose files with a flag added to the command of a store's server.
 
-    A shell or a script might ignore the flag. The official images pass on a command of flags.
+    Raises PatchError if the command is a shell or a script, which might ignore the flag.
+    The official images pass on a command that has only flags.
     """
     service = flag.service
     file, path = stack.find_last(service, "command"), ("services", service, "command")
@@ -48,7 +49,10 @@ def _first_word(command: str | Sequence[str]) -> str:
 
 
 def _pattern_of(flag: StoreFlag) -> re.Pattern[str]:
-    """Return a pattern for the flag with any plain value. MySQL takes `_` and `-` alike."""
+    """Return a regular expression for a server's command-line flag, with any simple value.
+
+    It takes `_` and `-` in the flag's name alike, as MySQL does.
+    """
     stem = re.escape(_VALUE.sub("", " ".join(flag.arguments)))
     stem = re.sub(r"(?<=\w)(\\-|_)", "[-_]", stem)
     return re.compile(rf"(?<!\S){stem}\w+(?!\S)")

@@ -32,7 +32,7 @@ _IGNORE = FOLDER / ".gitignore"
 
 @dataclass(frozen=True, kw_only=True)
 class Offer:
-    """A patch and a script that apply a fix, as they are offered to the user.
+    """A patch of the user's compose files and a script, which together apply a suggested fix.
 
     The names in `patch` are relative to `root`. The `fix` has only the changes in the patch.
     """
@@ -44,12 +44,12 @@ class Offer:
 
     @property
     def script(self) -> str:
-        """The commands that replace the containers, and keep their data."""
+        """The shell script that applies a fix: it replaces containers, and keeps their data."""
         return write_script(self.unsaved, self.fix)
 
     @property
     def command(self) -> str:
-        """The command that the user types in the current folder to apply the fix."""
+        """The shell command with which the user applies a suggested fix in the current folder."""
         commands = self._list_patch_commands() if self.patch.diff else ()
         return " && ".join(map(shlex.join, [*commands, ["sh", str(SCRIPT)]]))
 
@@ -65,7 +65,10 @@ class Offer:
                 yield ["chmod", f"{mode:o}", os.path.relpath(path)]
 
     def describe(self) -> Iterator[str]:
-        """Yield the lines that tell the user about the saved offer. Those to copy are indented."""
+        """Yield the lines that tell the user what a suggested fix changes, and how to apply it.
+
+        The lines to copy are indented.
+        """
         if self.fix.changes:
             if self.patch.diff:
                 yield f"{PATCH} adds this to {' and '.join(self.patch.files)}:"
@@ -78,9 +81,9 @@ class Offer:
         yield from self.patch.describe_refused()
 
     def save(self) -> None:
-        """Write the patch and the script into the current folder, instead of earlier ones.
+        """Write the patch and the script of a suggested fix into the folder `straybit-fix`.
 
-        Raises OSError.
+        They replace any earlier ones. Raises OSError.
         """
         remove_offer()
         if not self.fix.changes:
@@ -93,7 +96,7 @@ class Offer:
 
 
 def prepare_offer(application: Application, fix: Fix, unsaved: UnsavedData) -> Offer:
-    """Return the patch and the script of a fix for the user's own application.
+    """Return the patch and the script that apply a suggested fix to the user's application.
 
     Raises OSError and EngineError.
     """
@@ -112,7 +115,10 @@ def prepare_offer(application: Application, fix: Fix, unsaved: UnsavedData) -> O
 
 
 def remove_offer() -> None:
-    """Remove the files of an earlier offer, which was for other containers. Raises OSError."""
+    """Delete the patch and the script of an earlier suggested fix.
+
+    They were for other containers. Raises OSError.
+    """
     for path in (PATCH, SCRIPT, _IGNORE):
         path.unlink(missing_ok=True)
     with suppress(OSError):  # it is missing, or has files of the user

@@ -21,7 +21,10 @@ from straybit.targets.compose.patching.tree import PatchError
 
 
 class Refusal(NamedTuple):
-    """A `change` that is not in the patch. The `reason` is a clause."""
+    """A suggested change to a compose file that straybit could not put into its patch.
+
+    The `reason` is a clause.
+    """
 
     change: Change
     reason: str
@@ -29,8 +32,9 @@ class Refusal(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class Patch:
-    """The new content of the `files` that change, and their `diff`. Both may have passwords.
+    """A patch of the user's compose files: the new content of the `files`, and their `diff`.
 
+    Both may have passwords.
     `written` has the changes that the files have afterwards, even if they had them before.
     """
 
@@ -40,7 +44,7 @@ class Patch:
     refused: tuple[Refusal, ...]
 
     def describe_refused(self) -> Iterator[str]:
-        """Yield the lines that show what the user has to write by hand."""
+        """Yield lines on the changes that the patch lacks, which the user must make by hand."""
         for reason in dict.fromkeys(refusal.reason for refusal in self.refused):
             yield f"Not in the patch, because {reason}:"
             changes = [refusal.change for refusal in self.refused if refusal.reason == reason]
@@ -54,8 +58,9 @@ def patch_files(
     image_commands: Mapping[str, Sequence[str]] = MappingProxyType({}),
     replicated: Collection[str] = (),
 ) -> Patch:
-    """Return the patch for some files, which are in compose's order and have relative names.
+    """Return a patch that makes the given changes in some compose files.
 
+    The files are in compose's order, and have relative names.
     `image_commands` has the `CMD` of each service's image.
     The `replicated` services have several containers.
     """
@@ -82,7 +87,7 @@ def patch_files(
 
 
 def _check(change: Change, replicated: Collection[str], refused: Sequence[Refusal]) -> None:
-    """Raise PatchError for a change that would do harm, whatever the files are like."""
+    """Raise PatchError for a compose change that would do harm, whatever the files contain."""
     if MASK.encode() in msgspec.json.encode(change):
         raise PatchError("a part of it is masked as a secret")
     if isinstance(change, NamedVolume | HostName) and change.service in replicated:
@@ -107,7 +112,7 @@ def _encode(document: Document, old: bytes) -> bytes:
 
 
 def _diff(name: str, old: bytes, new: bytes) -> Iterator[bytes]:
-    """Yield the lines of a diff, without the header `diff --git`.
+    """Yield the lines of a file's unified diff, without the header `diff --git`.
 
     With that header, git takes the names as relative to the top of the repository.
     In a subfolder, it would then skip the files, and report a success.
@@ -119,5 +124,8 @@ def _diff(name: str, old: bytes, new: bytes) -> Iterator[bytes]:
 
 
 def _spell_name(name: str) -> bytes:
-    """Return a file's name for a header. Both programs take a tab as its end."""
+    """Return a file's name as it must be written in the header of a unified diff.
+
+    Both `git apply` and `patch` take a tab as the end of a name with spaces.
+    """
     return name.encode(errors="surrogateescape") + (b"\t" if " " in name else b"")

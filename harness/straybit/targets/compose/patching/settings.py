@@ -30,7 +30,7 @@ _HEALTHY = "service_healthy"
 def write_change(  # noqa: PLR0911 - one for each kind of change
     stack: Stack, change: Change, image_commands: Mapping[str, Sequence[str]]
 ) -> Stack:
-    """Return the files with one change applied.
+    """Return the compose files with one suggested change, such as a restart policy, applied.
 
     `image_commands` has the `CMD` of each service's image.
     """
@@ -126,7 +126,10 @@ def _add_tmpfs(stack: Stack, tmpfs: Tmpfs) -> Stack:
 def _find_mounts(
     stack: Stack, service: str, key: str, point: str
 ) -> Iterator[tuple[str, Path, Any]]:
-    """Yield the file, the path and the meaning of each entry for a point under a `key`."""
+    """Yield each entry in a service's `volumes` or `tmpfs` that has the given mount point.
+
+    Each item has the entry's compose file, its path of keys, and its parsed value.
+    """
     path = ("services", service, key)
     for file, value in stack.list_values(path).items():
         is_list = isinstance(value, list)
@@ -169,7 +172,7 @@ def _add_dependency(stack: Stack, dependency: Dependency) -> Stack:
 
 
 def _list_needed(stack: Stack, service: str) -> list[str]:
-    """Return a service, and all that it depends on, also through others."""
+    """Return a service and all services that it needs through `depends_on`, also indirectly."""
     names = [service]
     for name in names:
         for needed in stack.list_values(("services", name, "depends_on")).values():

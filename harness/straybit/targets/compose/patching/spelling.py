@@ -14,7 +14,10 @@ _NO_STRINGS = ("true", "false", "null", "yes", "no", "on", "off", "y", "n")
 
 
 def spell_inline(value: Value, *, in_flow: bool = False) -> str:
-    """Return a value on one line. `in_flow` says that it will stand between brackets."""
+    """Format a value as YAML on one line.
+
+    `in_flow` says that it will stand between brackets.
+    """
     if isinstance(value, str):
         is_plain = _PLAIN.fullmatch(value) and value.lower() not in _NO_STRINGS
         if is_plain and not (in_flow and ":" in value):
@@ -28,19 +31,22 @@ def spell_inline(value: Value, *, in_flow: bool = False) -> str:
 
 
 def spell_flow_entry(key: str, value: Value) -> str:
-    """Return a key with its value, for a mapping in braces."""
+    """Format a key and its value as an entry of a YAML mapping in braces."""
     return f"{spell_inline(key, in_flow=True)}: {spell_inline(value, in_flow=True)}"
 
 
 def spell_block_entry(key: str, value: Value, step: str) -> Iterator[str]:
-    """Yield the lines of a key with its value. `step` is one level of indentation."""
+    """Yield the lines of a key and its value in a YAML block mapping.
+
+    `step` is one level of indentation.
+    """
     first, *others = spell_after_colon(value, step)
     yield f"{spell_inline(key)}:{first}"
     yield from others
 
 
 def spell_after_colon(value: Value, step: str) -> Iterator[str]:
-    """Yield the rest of a key's line, and then the lines below it."""
+    """Yield a value as YAML: first the text after its key's colon, then any lines below."""
     if isinstance(value, Mapping) and value:
         yield ""
         for entry in value.items():
@@ -50,7 +56,7 @@ def spell_after_colon(value: Value, step: str) -> Iterator[str]:
 
 
 def as_parsed(value: Value) -> Any:  # noqa: ANN401 - like `Node.meaning`
-    """Return a value as the parser will read it back once it is written."""
+    """Return a value as the YAML parser will read it back once it is written."""
     if isinstance(value, bool):
         return json.dumps(value)
     if isinstance(value, Mapping):

@@ -12,27 +12,28 @@ from straybit.targets.compose.patching.tree import PatchError
 
 @dataclass(frozen=True)
 class Stack:
-    """Several compose files in compose's order, as `documents` by their names."""
+    """Several compose files, of which later ones override earlier ones, as `documents` by name."""
 
     documents: Mapping[str, Document]
 
     def list_values(self, path: Path) -> dict[str, Any]:
-        """Return the value at a path in each file that has one."""
+        """Return the value at a path of keys, for each compose file that has one there."""
         values = {name: document.get(path) for name, document in self.documents.items()}
         return {name: value for name, value in values.items() if value is not None}
 
     def get(self, path: Path) -> Any:  # noqa: ANN401 - like `Node.meaning`
-        """Return the value in the last file that has one, or None."""
+        """Return the value at a path of keys in the last compose file that has one, or None."""
         return next(reversed(self.list_values(path).values()), None)
 
     def edit(self, file: str, change: Callable[[Document], Document]) -> Stack:
-        """Return the stack with one file changed."""
+        """Return the compose files with an edit applied to one of them."""
         return Stack({**self.documents, file: change(self.documents[file])})
 
     def find_home(self, service: str, key: str, *, may_extend: bool = False) -> str:
-        """Return the first file that has a service, if a change of `key` is safe to write.
+        """Return the first compose file that defines a service, to change its setting `key` in.
 
-        With `may_extend`, it does not matter what the service inherits. Raises PatchError.
+        Raises PatchError if that change is not safe to write.
+        With `may_extend`, it does not matter what the service inherits.
         """
         path = ("services", service)
         if not any(self.get((*path, source)) for source in ("image", "build", "extends")):
@@ -46,15 +47,16 @@ class Stack:
         return next(iter(self.list_values(path)))
 
     def find_last(self, service: str, key: str, *, may_extend: bool = False) -> str:
-        """Return the file whose value of a service's `key` counts, or else the service's first.
+        """Return the compose file in which a service's setting `key` must be changed.
 
+        That is the last file that has this setting, or else the first that has the service.
         Like `find_home`, it raises PatchError unless a change of the key is safe to write.
         """
         home = self.find_home(service, key, may_extend=may_extend)
         return next(reversed(self.list_values(("services", service, key))), home)
 
     def refuse_tags(self, path: Path) -> None:
-        """Raise PatchError if `!reset` or `!override` decides about the value at a path."""
+        """Raise PatchError if a compose file has `!reset` or `!override` on a path of keys."""
         for file, document in self.documents.items():
             for tag in document.list_tags(path):
                 if tag in ("!reset", "!override"):

@@ -19,7 +19,10 @@ _NULLS = ("", "~", "null", "Null", "NULL")
 
 
 class PatchError(Exception):
-    """Raised when a change cannot be written. The message is a clause that says why."""
+    """An error for a change that straybit cannot write into a compose file.
+
+    The message is a clause that says why.
+    """
 
 
 class Kind(Enum):
@@ -33,8 +36,9 @@ class Kind(Enum):
 
 @dataclass(frozen=True, kw_only=True)
 class Node:
-    """A value from `start` to `end` of a text, which includes its anchor and its tag.
+    """A parsed YAML value with its position in the text, from the index `start` to `end`.
 
+    That range includes the value's anchor and its tag.
     `meaning` has dictionaries, lists, strings and None, with all aliases and merges resolved.
     The `children` of a mapping are its own keys and values in turn.
     """
@@ -49,20 +53,24 @@ class Node:
 
     @property
     def entries(self) -> list[tuple[Node, Node]]:
-        """The keys of a mapping, with their values."""
+        """The pairs of key and value nodes of a YAML mapping; empty for any other node."""
         if self.kind is not Kind.MAPPING:
             return []
         return list(zip(self.children[::2], self.children[1::2], strict=True))
 
     def find(self, name: str | int) -> tuple[Node, Node] | None:
-        """Return a key and its value, or twice the item at an index. Merged keys do not count."""
+        """Look up a key in a YAML mapping, or an index in a list; return None if it is missing.
+
+        Return the nodes of the key and its value, or twice that of the item.
+        Merged keys do not count.
+        """
         if isinstance(name, int):
             return (self.children[name],) * 2 if self.kind is Kind.LIST else None
         return next((entry for entry in self.entries if entry[0].meaning == name), None)
 
 
 def parse(text: str) -> Node:
-    """Return the root of a text with one document. Raises PatchError."""
+    """Parse one YAML document into a tree of nodes with positions. Raises PatchError."""
     text = text.replace("\t", " ")  # the library allows fewer tabs than compose
     try:
         with warnings.catch_warnings(action="ignore"):
@@ -83,7 +91,10 @@ class _Builder:
         self._anchors: dict[str, Any] = {}
 
     def build(self, event: Any, *, after: int) -> Node:  # noqa: ANN401 - the library has no types
-        """Return the node that begins with an event. The node before it ends at `after`."""
+        """Build the node of the YAML value that begins with the given event of the parser.
+
+        The node before it ends at the index `after`.
+        """
         start, end = event.start_mark.index, event.end_mark.index
         if isinstance(event, events.AliasEvent):
             if event.anchor not in self._anchors:
@@ -122,7 +133,7 @@ class _Builder:
 
 
 def _merge(keys: Sequence[Any], values: Sequence[Any]) -> dict[str, Any]:
-    """Return a mapping with its `<<` merges resolved.
+    """Return a YAML mapping as a dictionary, with its `<<` merge keys resolved.
 
     Its own keys override the merged ones, and an earlier merge a later one.
     """

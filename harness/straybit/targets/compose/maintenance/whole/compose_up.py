@@ -31,7 +31,10 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class WholeUp(ApplicationChange):
-    """`up` on a `version` of a copy, after which the containers `replaced` are new."""
+    """The base class of operations that run `docker compose up` on a whole copy.
+
+    `version` has the images and settings to use. The containers in `replaced` are new afterwards.
+    """
 
     def __init__(
         self, system: ComposeSystem, fault: str, version: CopyVersion, replaced: Sequence[str]
@@ -61,7 +64,7 @@ class WholeUp(ApplicationChange):
         self._system.disks.is_damaged = True
 
     def stop(self) -> None:
-        """Replace the old containers by new ones that are not started yet.
+        """Replace a copy's containers with new ones, as `up` would, without starting these.
 
         The old ones are gone afterwards, so their data is looked for first.
         """
@@ -90,7 +93,7 @@ class WholeUp(ApplicationChange):
 
     @abstractmethod
     def _replace_containers(self) -> None:
-        """Stop the old containers, note their stops, and create the new ones."""
+        """Stop the containers that `up` replaces, record how they exited, and create new ones."""
 
     def _note_stops(self) -> None:
         services, node_of = self._services, self._host.node_of
@@ -119,8 +122,9 @@ class WholeUp(ApplicationChange):
         return "; ".join([*filter(None, lines), f"`up` took {format_duration(self._up_s)}"])
 
     def diagnose(self) -> Cause | None:
-        """Return the cause of lost data: a store's new version, data left behind, or a kill.
+        """Return why data was lost in a `docker compose up` that replaced containers, or None.
 
+        The cause may be a store's new version, data left in an old container or volume, or a kill.
         Data that is left behind is lost however cleanly its server has stopped.
         """
         with suppress(BackendError):  # advice must not change a verdict
@@ -135,9 +139,9 @@ class WholeUp(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, with_data)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Return the cause if `up` has failed because of a job.
+        """Return the cause if `docker compose up` has failed because a one-off service did.
 
-        Compose never starts the services that wait for a job which has failed.
+        Compose never starts the services that wait for one which has failed.
         """
         with suppress(BackendError):
             for job in self._compose.find_failed_jobs() if self._error else ():
@@ -149,7 +153,7 @@ class WholeUp(ApplicationChange):
         return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
 
     def explain_doubt(self) -> str:
-        """Return why the comparison of the data proves nothing, or an empty string.
+        """Return why comparing the data before and after an update proves nothing, or "".
 
         A migration that is still running may yet lose data.
         """
@@ -159,12 +163,15 @@ class WholeUp(ApplicationChange):
         return ""
 
     def quote_log(self) -> str:
-        """Return the log of the container that has made `up` fail, such as a job."""
+        """Return the log of the container that made `docker compose up` fail, or ""."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
 
 
 class WholeDownAndUp(WholeUp):
-    """`down` and `up` of a whole copy, with the compose files' current images and settings."""
+    """An operation that runs `docker compose down` and `up` on a whole copy.
+
+    It uses the images and settings that the compose files have now.
+    """
 
     def __init__(self, system: ComposeSystem, fault: str) -> None:
         version = system.require_copy(fault).next_version
@@ -179,7 +186,10 @@ class WholeDownAndUp(WholeUp):
 
 
 class WholeUpdate(WholeUp):
-    """An update by `up` alone, which replaces only the containers that differ in `version`."""
+    """An update of a whole copy by `docker compose up`, without `down`.
+
+    It replaces only the containers whose image or settings differ in `version`.
+    """
 
     def __init__(self, system: ComposeSystem, fault: str, version: CopyVersion) -> None:
         changes = system.require_copy(fault).next_up.changes
@@ -189,7 +199,7 @@ class WholeUpdate(WholeUp):
         super().__init__(system, fault, version, replaced)
 
     def _replace_containers(self) -> None:
-        """Replace the containers that the update changes.
+        """Replace the containers whose image or settings an update changes.
 
         A copy lacks some settings, such as ports, so a label stands in for their change.
         """
@@ -199,9 +209,9 @@ class WholeUpdate(WholeUp):
         self._note_stops()
 
     def start(self) -> str:
-        """Run `up`, and return its error or that of a failed job, or an empty string.
+        """Run `docker compose up`, and return its error or that of a one-off service; or "".
 
-        A job that nothing waits for may still be the migration.
+        A one-off service that nothing waits for may still be the migration.
         """
         if not super().start():
             with self._explaining():

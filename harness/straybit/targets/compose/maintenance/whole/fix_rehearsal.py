@@ -33,7 +33,7 @@ _OUTAGES = frozenset({Risk.NO_RECOVERY, Risk.CRASH})
 
 
 def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValue], Trial]) -> Move:
-    """Apply a fix to a copy in a trial, and return what that has done to the data.
+    """Try straybit's suggested fix on a copy in a trial, and return its effect on the data.
 
     The trial is no part of the test's own result. Raises InvalidTrial if it has no verdict.
     """
@@ -63,7 +63,7 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
 
 
 def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
-    """Return the replaced services with files outside volumes, which nothing has looked at."""
+    """Return the services that a fix recreates, and whose files outside volumes went unchecked."""
     services = fault.system.backend.services
     compared = {service_of(check.service) for check in history.own_data}
     compared.update(service_of(name) for name in services.names if is_store(services, name))
@@ -72,7 +72,7 @@ def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
 
 
 def _require_whole_copy(fault: ApplyFix) -> None:
-    """Raise InvalidTrial unless the copy has all the data that the fix could lose.
+    """Raise InvalidTrial unless the copy has all the data that a suggested fix could lose.
 
     A user may accept an empty copy for tests, but that shows nothing about the data.
     """

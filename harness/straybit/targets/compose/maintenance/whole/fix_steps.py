@@ -36,9 +36,9 @@ _NAME = "The fix"
 
 @dataclass(frozen=True, repr=False)
 class ApplyFix:
-    """A fault that applies a fix to the copy of a `PatchedCompose`.
+    """A fault that applies straybit's suggested fix to a copy, to see whether it keeps the data.
 
-    `unsaved` describes the user's own containers.
+    The copy is that of a `PatchedCompose`. `unsaved` describes the user's own containers.
     """
 
     system: ComposeSystem
@@ -50,13 +50,16 @@ class ApplyFix:
         return "ApplyFix()"
 
     def bind(self, _: Site) -> list[Fault]:
-        """Return the fault that runs the fix's steps. Raises InvalidTrial if the copy can't."""
+        """Return the fault that runs the script of a suggested fix on a copy.
+
+        Raises InvalidTrial if that cannot be tried on this copy.
+        """
         steps = _FixSteps(self.system, self.fix, self.unsaved)
         return [ApplicationOutage(self, steps, "the patch and its steps", is_race=True)]
 
 
 class _FixSteps(WholeUp):
-    """Runs the commands of a fix's script on a copy.
+    """Runs the script that applies a suggested fix, on a copy instead of the user's project.
 
     As for the user, only the services of the fix get new containers.
     """
@@ -89,10 +92,10 @@ class _FixSteps(WholeUp):
 
     @override
     def _replace_containers(self) -> None:
-        """Run the fix's steps that save the files, replace the containers, and restore the files.
+        """Run the steps of a fix's script that replace containers, and keep their files.
 
-        A copy has an adopted volume under its new name already, so a label stands in for that
-        change.
+        An existing volume that the fix adopts has its new name in a copy already.
+        A label therefore stands in for that change.
         """
         self._copy.begin_with_next(self._changed)
         self._compose.relabel(self._replaced)
@@ -118,7 +121,7 @@ class _FixSteps(WholeUp):
         return self._error
 
     def _run(self, stage: Stage) -> None:
-        """Run the commands of one stage of the fix's script.
+        """Run one stage of the script that applies a suggested fix, such as saving files.
 
         The saved files go into the copy's own folder, and are removed with it.
         """
@@ -135,13 +138,13 @@ class _FixSteps(WholeUp):
 
 
 def _pair_containers(copy: ApplicationCopy, names: Mapping[str, str]) -> dict[str, str]:
-    """Return the engine's name of each of the copy's containers, by that of its original."""
+    """Map the Docker name of each of the original's containers to that of its copy."""
     originals = copy.original.by_name()
     return {one.name: names[name] for name, one in originals.items() if name in names}
 
 
 def _require_container(service: str, original: UnsavedData, copy: UnsavedData) -> None:
-    """Raise InvalidTrial unless the copy has each of a service's containers that is at risk."""
+    """Raise InvalidTrial unless the copy has each container of a service that a fix endangers."""
     at_risk = {one.name for one in original.containers_of(service) if one.is_running}
     at_risk.update(one.container for one in original.paths if one.service == service)
     if len(copy.containers_of(service)) < len(at_risk):

@@ -22,14 +22,17 @@ _NETWORK = "network_mode"
 
 @dataclass(frozen=True, kw_only=True)
 class EarlyGuest:
-    """A container that the engine starts without waiting for the `owner` that its `key` names."""
+    """A container that shares another's namespace, and that Docker may start before that one.
+
+    `owner` is the other container, and `key` the compose key that names it, such as `pid`.
+    """
 
     name: str
     key: str
     owner: str
 
     def diagnose(self) -> Cause:
-        """Return the cause that explains why this container stays down."""
+        """Explain that a container stays down since it starts before its namespace's owner."""
         return starts.starts_before_owner(
             service_of(self.name),
             service_of(self.owner),
@@ -41,7 +44,10 @@ class EarlyGuest:
 def find_early_guests(
     containers: Mapping[str, ContainerDetails], engine_version: str
 ) -> Iterator[EarlyGuest]:
-    """Yield each container that this engine version starts before its namespace's owner."""
+    """Yield the containers that Docker may start before the one whose namespace they share.
+
+    That depends on the version of the engine.
+    """
     waits_for_network = not is_older(engine_version, WAITS_FOR_NETWORK_SINCE)
     for name, guest in containers.items():
         config = guest.host_config

@@ -33,7 +33,7 @@ from straybit_faults.disk.traces import PROCESS_FILE_ENDINGS, is_named_for_proce
 
 
 class Inquiry:
-    """Finds out by experiments why a service does not work after a fault has started it."""
+    """Finds out by experiments why a service does not work after a reboot or a similar restart."""
 
     def __init__(
         self, system: ComposeSystem, copy: ApplicationCopy, *, follows_depends_on: bool
@@ -45,7 +45,10 @@ class Inquiry:
         self._follows_depends_on = follows_depends_on
 
     def run(self, history: TrialHistory) -> Cause | None:
-        """Return why a dependent does not work after the last fault. Raises BackendError."""
+        """Experiment to find why a caller does not work after a trial's last fault.
+
+        Return the cause, or None. Raises BackendError.
+        """
         services, period = self._services, history.faults[-1]
         name = find_failed_dependent(history, Risk.NO_RECOVERY)
         if period.obstacle or history.halt or not self._host.callers.has_check(name):

@@ -34,7 +34,10 @@ _DEAD_MACHINE = "After a reboot, nothing came back by itself."
 
 
 class _AllDisks(ContainerDisks):
-    """The private disks of a whole copy, which may have none. `halt` kills all its containers."""
+    """The private disks of all containers of a copy, for a simulated reboot. There may be none.
+
+    `halt` kills all containers of the copy.
+    """
 
     why_none = ""
     """Why the engine allows no private disks, although the copy has volumes."""
@@ -65,7 +68,10 @@ class _AllDisks(ContainerDisks):
 
 
 class CopyMachine(Machine):
-    """A reboot of the machine of a whole copy. This implements `Machine`."""
+    """Simulates a power failure and a reboot of the machine on which a whole copy runs.
+
+    This implements `Machine`.
+    """
 
     def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
         self._copy = system.require_copy(fault)
@@ -133,7 +139,7 @@ class CopyMachine(Machine):
         return self._services.details[name].host_config.restart_policy.is_set
 
     def _is_started(self, name: str) -> bool:
-        """Return whether the engine starts a container after the reboot.
+        """Return whether Docker would start a container again after a power failure.
 
         Docker records all that were running as failed, so even `on-failure` starts them.
         """
@@ -163,7 +169,7 @@ class CopyMachine(Machine):
         self._failed_jobs = [job.name for job in compose.find_failed_jobs()]
 
     def _start_as_engine(self) -> None:
-        """Start the containers as the engine would after a boot, in the worst order.
+        """Start a copy's containers as Docker would after a boot, in the worst order.
 
         The engine starts all at once, so any order can happen.
         """
@@ -230,19 +236,22 @@ class CopyMachine(Machine):
         return inquiry.run(history)
 
     def quote_log(self) -> str:
-        """Return the failure and the log of the container that made `up` fail, such as a job."""
+        """Return the failure and the log of the container that made compose's `up` fail, or ""."""
         return "\n".join(self._copy.explain_failures()[:1]) if self._error else ""
 
 
 class OrderlyMachine(CopyMachine):
-    """A machine that shuts down: the engine stops all containers at once, and nothing is lost."""
+    """Simulates an orderly reboot of a copy's machine, with a graceful stop of all containers.
+
+    The engine stops them all at once, and the disks lose nothing.
+    """
 
     def __init__(self, system: ComposeSystem, fault: str, *, stores_late_s: float) -> None:
         super().__init__(system, fault, stores_late_s=stores_late_s)
         self._stops: dict[str, Stop] = {}
 
     def prepare(self) -> None:
-        """Prepare for the shutdown, which needs no private disks."""
+        """Prepare the copy for an orderly shutdown, which needs no private disks."""
         self._system.disks.prepare_new_containers()
 
     @override
@@ -259,17 +268,18 @@ class OrderlyMachine(CopyMachine):
         return self._stops[name].status != 0 if policy.name == "on-failure" else policy.is_set
 
     def describe_effect(self) -> str:
-        """Describe the stops that have ended in a kill."""
+        """Describe the containers that did not stop gracefully at shutdown, and were killed."""
         return "; ".join(filter(None, map(Stop.describe, self._stops.values())))
 
     def diagnose(self) -> Cause | None:
-        """Return why the stop of a node with data has ended in a kill, if one has."""
+        """Return why a node with data was killed instead of stopping gracefully, if one was."""
         stops = (stop for name, stop in self._stops.items() if name in self._with_data)
         return next(filter(None, map(Stop.diagnose, stops)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Return why a service stayed down, with a clean exit under `on-failure` first.
+        """Return why a service stayed down after an orderly reboot.
 
+        Prefer a clean exit under the restart policy `on-failure`.
         A missing policy shows after a power failure, too.
         """
         if clean := sorted(set(map(service_of, filter(self._has_policy, self._left_down)))):

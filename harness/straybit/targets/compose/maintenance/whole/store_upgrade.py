@@ -51,7 +51,10 @@ class StoreUpgrade:
         self._program = _find_program(store, services.processes[name])
 
     def explain(self) -> Cause | None:
-        """Return the cause if another major version has exited, or made a new data folder."""
+        """Return the cause if a store's new major version has refused or ignored the old data.
+
+        The signs are that it has exited, or has made a new data folder.
+        """
         new = self._services.inspect(self._name)
         has_exited = not new.state.running or new.state.restarting or new.restart_count > 0
         new_folders = [] if has_exited else sorted(self._find_data_folders(new) - self._old_folders)
@@ -84,9 +87,9 @@ class StoreUpgrade:
         return folders
 
     def _read_version(self, image: str) -> str:
-        """Return the store's version in an image, from its program's `--version`, or "".
+        """Return the version of the store in a container image, from `--version`, or "".
 
-        A server that refuses its data cannot be asked.
+        The server itself cannot be asked if it refuses its data.
         """
         options = [f"--label={key}={value}" for key, value in self._disks.labels.items()]
         options += ["--rm", "--network=none", "--cap-drop=ALL", f"--entrypoint={self._program}"]
@@ -100,7 +103,10 @@ class StoreUpgrade:
 
 
 def _find_program(store: KnownStore, command_lines: Collection[str]) -> str:
-    """Return the store's own program, if it has one. `java` would only name its own version."""
+    """Return the name of a store's server program among a container's processes, or "".
+
+    A generic program does not count: `java` would only name its own version.
+    """
     for match in match_roles(list(command_lines)):
         name = PurePosixPath(str(match.variables["program"])).name
         if match.store is store and re.fullmatch(store.mention, name):

@@ -38,7 +38,7 @@ RECENT_CALL_S = 15.0
 
 
 class ServiceUpdate(ApplicationChange):
-    """An update of one service, which gives it a new container at another address.
+    """An update of one service, which gives it a new container at another IP address.
 
     Raises FlipIdError for a name that is not a running service.
     """
@@ -81,7 +81,7 @@ class ServiceUpdate(ApplicationChange):
                 self._occupy(network, max(addresses), ports)
 
     def _find_addresses(self) -> dict[str, set[IPv4Address]]:
-        """Return the service's addresses that the compose file does not fix, by network."""
+        """Return a service's IP addresses by network, except those that the compose file fixes."""
         fixed = set(fixed_addresses(self._copy.model["services"]))
         by_network: dict[str, set[IPv4Address]] = {}
         for name in self._names:
@@ -115,7 +115,10 @@ class ServiceUpdate(ApplicationChange):
         return set[IPv4Address]().union(*self._old.values())
 
     def _callers_of_new(self) -> set[str]:
-        """Return the services that have reached the new container. Raises BackendError."""
+        """Return the services that have connected to an updated service's new container.
+
+        Raises BackendError.
+        """
         proxies = self._services.proxies
         if not isinstance(proxies, Attachment):
             return set()
@@ -123,7 +126,7 @@ class ServiceUpdate(ApplicationChange):
         return {link.caller for link in (*links, *proxies.direct()) if link.callee == self._service}
 
     def _callers_of_old(self, within_s: float) -> set[str]:
-        """Return the services that have called the updated service's old address."""
+        """Return the services that have recently called an updated service's old IP address."""
         called_by = set[str]()
         for agent in self._placeholders:
             with suppress(BackendError, VolumeRefusedError):  # a later fault may have ended it
@@ -176,7 +179,7 @@ class ServiceUpdate(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, self._stops)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Return a cause that names the services which still call the old address, if any do."""
+        """Return a cause if some services still call an updated service's old IP address."""
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
         has_nginx = any(self._services.runs(caller, "nginx") for caller in callers)
         return calls_old_address(callers, self._service, has_nginx=has_nginx) if callers else None

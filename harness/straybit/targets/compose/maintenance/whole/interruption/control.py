@@ -30,9 +30,9 @@ _PRIORITY = ("--cap-add=SYS_NICE", "--cpu-shares=262144")
 
 
 def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentProcess:
-    """Start the agent of an interrupted update, with all volumes that a copy can write to.
+    """Start the helper container that saves volumes and watches SQLite during a migration.
 
-    The agent ends with the test.
+    It mounts all volumes that the copy can write to, and ends with the test.
     """
     disks = system.disks
     mounts = (mount for summary in copy.summaries() for mount in summary.mounts)
@@ -44,9 +44,9 @@ def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentPro
 
 
 class Control:
-    """A control run of the update without a kill, on volumes that are saved at once.
+    """Repeats an update without killing its migration, to see whether the kill is to blame.
 
-    Create it before the first `up`. Methods raise BackendError.
+    It saves the volumes at once, so create it before the first `up`. Methods raise BackendError.
     """
 
     def __init__(
@@ -84,8 +84,9 @@ class Control:
         LIVE.wait_until(lambda: not any(map(containers.trouble, healthy)), READY_S, every_s=POLL_S)
 
     def works(self, up: Callable[[], str]) -> bool | None:
-        """Return whether the update works without a kill, or None if nothing was saved.
+        """Return whether an update works if its migration is not killed.
 
+        Return None if the volumes from before the update were not saved.
         `up` starts the application, and returns compose's error. The copy is useless afterwards.
         """
         if not self._is_saved:

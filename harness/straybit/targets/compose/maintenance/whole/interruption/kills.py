@@ -19,7 +19,7 @@ Most migrations that cannot resume fail at the first.
 
 @dataclass(frozen=True, kw_only=True)
 class KillPoint:
-    """The point at which to kill a start: before its first change after so many `commits`.
+    """When to kill a database migration: before its first change after so many `commits`.
 
     With `takes_transaction`, it is also killed just before it commits a transaction.
     """
@@ -30,9 +30,10 @@ class KillPoint:
 
 @dataclass(frozen=True, kw_only=True)
 class SqlKill:
-    """A kill of a migration between its statement `last`, and the one that was `held`.
+    """A record of where a migration of an SQL database was killed, between two statements.
 
-    The counts are those of the killed start. `statements` has only those that change something.
+    `last` reached the server, and `held` did not. The counts are those of the killed attempt.
+    `statements` has only those that change something.
     """
 
     service: str
@@ -51,7 +52,7 @@ class SqlKill:
 
 @dataclass(frozen=True, kw_only=True)
 class SqliteKill:
-    """A kill of a migration after some `commits` to an SQLite database.
+    """A record of where a migration of an SQLite database was killed: after how many `commits`.
 
     It `is_late` if those are more than were planned. If the writer `had_failed` already, the lock
     that came before the kill may have ended it.
@@ -72,10 +73,10 @@ Kill = SqlKill | SqliteKill
 
 
 def next_point(kills: Sequence[Kill]) -> KillPoint | None:
-    """Return where to kill the next start, or None if there have been enough kills.
+    """Return when to kill a migration's next attempt, or None after enough kills.
 
-    One kill is just before a commit. A second one inside a transaction shows that this is too long
-    for any start to get further.
+    One kill is just before a commit.
+    A second one inside a transaction shows that this is too long for any attempt to get further.
     """
     in_transaction = sum(isinstance(kill, SqlKill) and kill.is_in_transaction for kill in kills)
     steps = STEPS[len(kills) - in_transaction :]
@@ -85,12 +86,12 @@ def next_point(kills: Sequence[Kill]) -> KillPoint | None:
 
 
 def describe_kills(kills: Sequence[Kill]) -> str:
-    """Return the clause that says where a migration was killed."""
+    """Return a clause that says at which points straybit killed a database migration."""
     return f"straybit killed {', and then '.join(map(str, kills))}"
 
 
 def explain_failure(kill: Kill, *, works_without: bool | None) -> Cause:
-    """Return the cause for an application that does not work after its last kill.
+    """Return the cause for an application that does not work after its migration was killed.
 
     `works_without` is the result of the same update without a kill, or None if that is unknown.
     """
@@ -101,5 +102,5 @@ def explain_failure(kill: Kill, *, works_without: bool | None) -> Cause:
 
 
 def explain_loss(kills: Sequence[Kill]) -> Cause:
-    """Return the cause for data that is harmed after some kills."""
+    """Return the cause for data that was harmed after a migration was killed and run again."""
     return updates.migration_resumes_wrongly(describe_kills(kills))

@@ -30,11 +30,11 @@ def find_servers(host: ComposeHost) -> set[str]:
 
 
 class Migrators:
-    """The services and jobs that an update starts, and that may migrate the data.
+    """The services that an update starts, any of which may run a database migration.
 
-    Create it when the new containers exist, and have not started. Methods raise BackendError.
+    One-off services count, too. `servers` are the services that listened before the update.
 
-    `servers` are the services that listened before the update.
+    Create this when the new containers exist, and have not started. Methods raise BackendError.
     """
 
     def __init__(self, host: ComposeHost, copy: ApplicationCopy, servers: Collection[str]) -> None:
@@ -52,7 +52,10 @@ class Migrators:
         self._since = 0.0
 
     def note_up(self) -> None:
-        """Note the state before an `up`, and expect the starts that the engine will report."""
+        """Record the time and the services' start counts just before a `docker compose up`.
+
+        Also expect the starts that the engine will then report.
+        """
         containers = self._containers
         self._starts = {name: containers.starts(name) for name in self.names}
         self._since = LIVE.now()
@@ -60,7 +63,10 @@ class Migrators:
             containers.expect_exit(name)
 
     def is_starting(self, service: str) -> bool:
-        """Return whether a service is a job, runs a hook, or is a server without a port."""
+        """Return whether a service is still starting up, so that its writes may be a migration.
+
+        That holds for a one-off service, for one that runs a hook, and for a server without a port.
+        """
         containers = self._containers
         running = [one for one in containers.replicas_of(service) if self._is_running(one)]
         if not running or service not in self._servers:
@@ -72,14 +78,14 @@ class Migrators:
         return self._containers.status(name) == "running"
 
     def works(self, name: str) -> bool:
-        """Return whether a container listens, is healthy, and passes its checks."""
+        """Return whether a container listens on a port, is healthy, and passes its probes."""
         if self._containers.trouble(name) or self.is_starting(service_of(name)):
             return False
         callers = self._host.callers
         return not (callers.has_check(name) and callers.find_problems(name, self._since))
 
     def have_settled(self) -> bool:
-        """Return whether each service works, or has failed for good, since the last `up`."""
+        """Return whether each service that an update started works, or has failed for good."""
         return all(self._has_given_up(name) or self.works(name) for name in self.names)
 
     def _has_given_up(self, name: str) -> bool:
@@ -87,11 +93,14 @@ class Migrators:
         return starts >= MAX_STARTS or self._containers.status(name) not in STARTED
 
     def find_running(self) -> set[str]:
-        """Return the services of which a container or a hook runs."""
+        """Return the updated services that have a running container, including those of hooks."""
         return set(self._find_containers(STARTED).values()) & self.services
 
     def find_failed(self) -> set[str]:
-        """Return the services of which a container or a hook has failed since the last `up`."""
+        """Return the updated services of which a container has failed since the last `up`.
+
+        The containers of compose's hooks count, too.
+        """
         failed = set()
         for id, service in self._find_containers(["exited"]).items():
             details = self._copy.inspect(id)
@@ -102,13 +111,19 @@ class Migrators:
         return failed & self.services
 
     def _find_containers(self, states: Collection[str]) -> dict[str, str]:
-        """Return the service of each container and hook in some states, by its id."""
+        """Map the id of each container in one of the given states to its service.
+
+        The containers of compose's hooks are included.
+        """
         copy = self._copy
         summaries = (summary for summary in copy.members() if summary.state in states)
         return {one.id: copy.service_in(one) or service_of_hook(one) for one in summaries}
 
     def kill(self, services: Collection[str]) -> None:
-        """Send SIGKILL to the containers and hooks of services. No restart policy undoes that."""
+        """Send SIGKILL to all containers of the given services, including those of their hooks.
+
+        No restart policy undoes that.
+        """
         containers = self._containers
         started = self._find_containers(STARTED)
         ids = {id for id, service in started.items() if service in services}

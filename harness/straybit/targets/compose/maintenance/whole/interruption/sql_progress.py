@@ -21,7 +21,7 @@ That matters if it changes its rows one by one.
 
 @dataclass
 class _Changes:
-    """The statements of a migration that the server has got, on one connection."""
+    """The SQL statements of a migration that the database has received on one connection."""
 
     committed: list[Request] = field(default_factory=list)
     pending: list[Request] = field(default_factory=list)
@@ -32,9 +32,9 @@ class _Changes:
 
 
 class SqlProgress:
-    """A tracker of a migration's requests, which decides before which one to kill it.
+    """Follows the SQL requests of a database migration, and decides before which to kill it.
 
-    `is_starting` tells whether a service does not work yet, so that its writes are no usual ones.
+    `is_starting` tells whether a service does not work yet, so that its writes may be a migration.
     """
 
     def __init__(self, point: KillPoint, is_starting: Callable[[str], bool]) -> None:
@@ -46,7 +46,7 @@ class SqlProgress:
 
     @property
     def statements(self) -> int:
-        """How many statements of the migration the server has got, and has not undone."""
+        """How many statements of a migration the database has received, and not rolled back."""
         return sum(len(one.committed) + len(one.pending) for one in self._connections.values())
 
     @property
@@ -55,7 +55,7 @@ class SqlProgress:
         return any(one.has_changed_schema for one in self._connections.values())
 
     def note_reply(self, reply: CapturedMessage) -> None:
-        """Update the count of commits from the transaction status in a server's reply.
+        """Update a migration's count of commits from the transaction status in a server's reply.
 
         MySQL commits each change of a schema at once.
         """
@@ -68,7 +68,10 @@ class SqlProgress:
             changes.pending = []
 
     def admit(self, request: Request) -> SqlKill | None:
-        """Count a request as passed on, or else return the kill that must come before it."""
+        """Decide whether a migration's next SQL request may pass, or it must be killed first.
+
+        Return a record of the kill, or else count the request and return None.
+        """
         changes = self._connections[request.link, request.connection]
         if request.effect is Effect.ROLLBACK:
             changes.pending = []

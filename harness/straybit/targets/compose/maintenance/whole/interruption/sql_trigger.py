@@ -39,7 +39,7 @@ _TOXIC = "migration"
 
 
 class SqlTrigger:
-    """A trigger that holds the migrators' SQL requests, and kills them at a chosen one.
+    """Kills a migration of PostgreSQL or MySQL while the proxy holds back a chosen request.
 
     Methods raise BackendError and ProxyError.
     """
@@ -70,7 +70,7 @@ class SqlTrigger:
         """Whether the last start changed a schema while it could have been killed."""
 
     def read(self) -> list[CapturedMessage]:
-        """Add the latest requests to `calls`, and return the latest replies."""
+        """Record an update's latest requests to the stores, and return the stores' replies."""
         events = self._server.traffic(self._next_event).passages
         if events:
             self._next_event = events[-1].seq + 1
@@ -79,7 +79,7 @@ class SqlTrigger:
         return [message for message in capture.messages if message.direction is Direction.DOWN]
 
     def find_other_ways(self) -> Iterator[tuple[str, str]]:
-        """Yield each store of SQL that a request may have reached past the proxy, and why."""
+        """Yield each SQL store that an update may have reached without the proxy, and why."""
         host = self._host
         for store in (store for store in host.driven if store.data.has_tables):
             traffic = StoreTraffic(host.services, host.links, store)
@@ -87,7 +87,7 @@ class SqlTrigger:
 
     @contextmanager
     def armed(self, point: KillPoint, on_kill: Callable[[Kill], None]) -> Iterator[None]:
-        """Kill the migration if it reaches a point during the block."""
+        """Kill an SQL migration if it gets as far as the given point during a `with` block."""
         progress = SqlProgress(point, self._migrators.is_starting)
         holds_left = MAX_HOLDS if self._wires else 0
 
@@ -132,7 +132,7 @@ class SqlTrigger:
 
 
 def _find_store_kinds(host: ComposeHost) -> dict[str, str]:
-    """Return the kind of store behind each service, apart from caches."""
+    """Map each service of a store, or of its proxies, to the kind of store. Skip caches."""
     services = host.services
     known = {service_of(name): services.known_store(name) for name in services.names}
     kinds = {service: store.kind for service, store in known.items() if store}

@@ -23,7 +23,7 @@ POLL_S = 0.25
 
 
 class SqliteTrigger:
-    """A trigger that watches the migrators' SQLite files, and kills them between commits.
+    """Kills a migration of SQLite between two commits, by watching its database files.
 
     Methods raise BackendError.
     """
@@ -44,22 +44,25 @@ class SqliteTrigger:
         return sorted(self._migrators.services.intersection(self._points[_volume_of(path)]))
 
     def locate(self, path: str, service: str = "") -> tuple[str, str]:
-        """Return a service that mounts one of the agent's paths, and that path in the service."""
+        """Translate a path in a volume into a service that mounts it, and the path it sees.
+
+        The given path begins with the name of the volume.
+        """
         service = service or self._migrators_in(path)[0]
         volume = _volume_of(path)
         return service, self._points[volume][service] + path.removeprefix(volume)
 
     def find_changed(self) -> list[str]:
-        """Return the volumes of the migrators in which anything was written during the update."""
+        """Return the updated services' volumes to which anything was written during the update."""
         return self._agent.ask(protocol.ListChanged(self._volumes), list[str])
 
     def count(self) -> list[Commits]:
-        """Return the commits since the last start that was `armed` began."""
+        """Return the commits to each SQLite database since the last watched migration began."""
         return self._agent.ask(protocol.CountCommits(), list[Commits])
 
     @contextmanager
     def armed(self, point: KillPoint, on_kill: Callable[[Kill], None]) -> Iterator[None]:
-        """Kill the migration if it reaches a point during the block."""
+        """Kill an SQLite migration if it gets as far as the given point during a `with` block."""
         if not self.paths:
             yield
             return
@@ -92,8 +95,9 @@ class SqliteTrigger:
     def _kill(
         self, running: set[str], path: str, point: KillPoint, *, is_starting: bool
     ) -> SqliteKill | None:
-        """Kill the writers, and release the database. Return None if they had finished.
+        """Kill the services that migrate an SQLite database, and unlock that database.
 
+        Return a record of the kill, or None if they had already finished.
         A program that does not wait for a lock fails at once, which leaves the same data.
         """
         self._migrators.kill(running)

@@ -10,7 +10,10 @@ from straybit.engine.capture.messages import CapturedMessage
 
 
 class Effect(IntEnum):
-    """What a statement may do. A request with several has the highest of their effects."""
+    """What an SQL statement may do, such as change the schema or commit.
+
+    A request with several statements has the highest of their effects.
+    """
 
     NONE = auto()
     ROLLBACK = auto()
@@ -35,7 +38,10 @@ _PATTERNS = {
 
 
 def effect_of(sql: str) -> Effect:
-    """Return the effect of some statements in one line, which have no literals and no comments."""
+    """Classify SQL text by its strongest effect, such as a change of data or of the schema.
+
+    The text must be one line, without literals and comments.
+    """
     effects = [Effect.NONE]
     for statement in sql.upper().split(";"):
         matching = (one for text, one in _PATTERNS.items() if re.match(text, statement.strip()))
@@ -45,7 +51,10 @@ def effect_of(sql: str) -> Effect:
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
-    """A request that runs SQL. Its `name` has only a verb and a table."""
+    """A client's request that runs SQL on a database.
+
+    Its `name` is a summary with only a verb and a table.
+    """
 
     link: str
     connection: int

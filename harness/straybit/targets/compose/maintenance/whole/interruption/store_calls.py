@@ -26,7 +26,7 @@ _UNKNOWN = -1
 
 
 class StoreCalls:
-    """A record of the requests that an update's starts have sent to the stores.
+    """A record of the requests that services have sent to the stores during an update.
 
     The `sql_links` lead to PostgreSQL or MySQL.
     """
@@ -42,7 +42,7 @@ class StoreCalls:
         """The services that may have written to another kind of store, each with that store."""
 
     def add(self, capture: Capture) -> None:
-        """Add the requests in the latest traffic."""
+        """Record the requests to the stores in newly captured traffic of an update."""
         for link, reason in capture.unreadable:
             if link in self._sql_links:
                 self.unread[link_ends(link)] = reason
@@ -66,7 +66,7 @@ class StoreCalls:
                     self._unheld_changes.append(message)
 
     def take_held(self, receipt: Receipt) -> Request:
-        """Return the request that a receipt of the proxy stands for."""
+        """Return the SQL request that the proxy is holding back, given its receipt for that."""
         link, name = receipt.proxy, receipt.identity or ""
         alike = [one for one in self._unmatched if (one.link, one.identity) == (link, name)]
         if not alike:  # it is so long that only its beginning has arrived
@@ -78,5 +78,5 @@ class StoreCalls:
         return Request.of(message)
 
     def find_unheld_change(self) -> Request | None:
-        """Return the first change of a schema that the proxy has not held."""
+        """Return the first SQL request that changed a schema without the proxy holding it back."""
         return next(map(Request.of, self._unheld_changes), None)

@@ -46,9 +46,9 @@ A service that answers may still be migrating.
 
 
 class InterruptedUpdate(ApplicationChange):
-    """An update whose migration is killed several times, with an `up` after each kill.
+    """An update whose migration is killed several times, with a `docker compose up` after each.
 
-    `update` is the same without a kill, and its `start` is one `up`.
+    `update` is the same operation without a kill, and its `start` is one `up`.
     """
 
     def __init__(self, system: ComposeSystem, update: ApplicationChange, fault: str) -> None:
@@ -72,7 +72,10 @@ class InterruptedUpdate(ApplicationChange):
         self._update.stop()
 
     def start(self) -> str:
-        """Run `up` until a start is no longer killed. Return that start's error, or ""."""
+        """Run `docker compose up` repeatedly, until its migration is no longer killed.
+
+        Return the error of that last `up`, or "".
+        """
         with self._explaining():
             self._course = _Course(self._system, self._copy, self._update, self._servers)
             return self._course.run()
@@ -102,13 +105,16 @@ class InterruptedUpdate(ApplicationChange):
         return self._update.diagnose() or of_kills
 
     def find_obstacle(self) -> Cause | None:
-        """Return the last kill as the cause, until the control run has shown more."""
+        """Blame the last kill of a migration for an application that does not work again.
+
+        A later run of the update without a kill may show another cause.
+        """
         if not self._kills:
             return self._update.find_obstacle()
         return kills.explain_failure(self._kills[-1], works_without=None)
 
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """Return the cause of a failure, after trying the same update without a kill."""
+        """Return why an update failed, after trying it again without killing its migration."""
         if self._course is None or not self._kills:
             return self._update.experiment(history)
         return self._course.run_control()
@@ -119,7 +125,10 @@ class InterruptedUpdate(ApplicationChange):
 
 
 class _Course:
-    """Runs the starts of one interrupted update. Methods raise BackendError and ProxyError."""
+    """Runs `docker compose up` repeatedly for one update, and kills its migration each time.
+
+    Methods raise BackendError and ProxyError.
+    """
 
     def __init__(
         self,
@@ -166,7 +175,7 @@ class _Course:
         return error
 
     def run_control(self) -> Cause:
-        """Try the update without a kill, and return what that says about the failure."""
+        """Repeat a failed update without killing its migration, and return the failure's cause."""
         works_without = self._control.works(self._update.start)
         if works_without is False:
             with suppress(BackendError, ProxyError):
@@ -175,7 +184,10 @@ class _Course:
         return kills.explain_failure(self.kills[-1], works_without=works_without)
 
     def conclude(self) -> str:
-        """Note the gaps, and return what has become of the migration."""
+        """Return a clause on whether and where an update's migration was killed.
+
+        Also record a gap for each migration that could not be interrupted.
+        """
         self._sql.read()
         gaps = list(self._find_gaps())
         self._host.gaps += gaps
@@ -207,9 +219,9 @@ class _Course:
             yield from self._find_other_stores()
 
     def _find_missed(self) -> Iterator[Gap]:
-        """Yield a gap if the only kill came after the migration's last commit.
+        """Yield a gap if a migration's only kill came too late, after its last commit.
 
-        That is so if the writer got past its point, and had nothing left to do.
+        That is so if it got past the planned point, and had nothing left to do.
         """
         kill, *others = self.kills
         if others or not (isinstance(kill, SqliteKill) and kill.is_late):
