@@ -93,13 +93,13 @@ def _runs_tests(config: pytest.Config) -> bool:
 
 
 def _is_checked(config: pytest.Config) -> bool:
-    """Return whether tests will be repeated with flipped bits."""
+    """Return whether `--straybit-check` is on, which repeats tests with flipped bits."""
     return _runs_tests(config) and is_on(config, "check")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Start the proxy of `--straybit-check` before a conftest.py can connect or read an address."""
+    """Start the proxy of `--straybit-check` before a conftest.py can connect to any server."""
     import_plainly(early_config)
     if _is_checked(early_config):
         from straybit.apps.scan.pytest.startup import start_check  # noqa: PLC0415 - only for a check
@@ -109,7 +109,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)  # before xdist reads its options
 def pytest_cmdline_main(config: pytest.Config) -> Generator[None, object, object]:
-    """Let tests on copies run side by side."""
+    """Turn pytest-xdist's workers on if the tests run on copies, so that they run in parallel."""
     if _runs_tests(config):
         choose_workers(config)
     return (yield)
@@ -117,12 +117,15 @@ def pytest_cmdline_main(config: pytest.Config) -> Generator[None, object, object
 
 @pytest.hookimpl(tryfirst=True, specname="pytest_configure")
 def pytest_configure_selection(config: pytest.Config) -> None:
-    """Register `Selection` before pytest-split registers its hooks."""
+    """Register the plugin that records the selected tests, before pytest-split adds its hooks."""
     config.pluginmanager.register(Selection(config), SELECTION)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Choose the seed once; xdist's workers get it from the controller."""
+    """Register straybit's pytest plugins, and choose the random seed of the run.
+
+    pytest-xdist's workers get that seed from the main process.
+    """
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(attempts, "straybit-attempts")
     config.pluginmanager.register(workers, "straybit-workers")
@@ -151,13 +154,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:  # noqa: ANN401 - xdist ships no type for it
-    """Pass the seed and the run's name to an xdist worker."""
+    """Pass the random seed and the id of this pytest run to a pytest-xdist worker."""
     node.workerinput["straybit_seed"] = node.config.stash[SEED]
     node.workerinput["straybit_run"] = node.config.stash[RUN_ID]
 
 
 def pytest_report_collectionfinish(config: pytest.Config, items: list[pytest.Item]) -> str | None:
-    """Return the header line if a collected test uses a cluster."""
+    """Return straybit's line for pytest's header, if a collected test uses a cluster."""
     count = sum(CLUSTER_FIXTURE in getattr(item, "fixturenames", ()) for item in items)
     if not count:
         return None

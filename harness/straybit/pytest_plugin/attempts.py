@@ -30,7 +30,10 @@ _ATTEMPTS: pytest.StashKey[Attempts] = pytest.StashKey()
 
 @dataclass
 class Attempts:
-    """The attempts of one test. The fixture `cluster` sets `speed`, `watch` and `trials`."""
+    """Tracks the attempts of one test, which runs again if the machine left it with no verdict.
+
+    The fixture `cluster` sets `speed`, `watch` and `trials`.
+    """
 
     earlier: list[str] = field(default_factory=list)
     """Why each earlier attempt had no verdict."""
@@ -47,7 +50,10 @@ class Attempts:
     trials: Trials | None = None
 
     def consider(self, invalid: InvalidTrial) -> None:
-        """Slow the model down if the machine is to blame, and decide on another attempt."""
+        """Decide whether a test that ended without a verdict gets another attempt.
+
+        If a busy machine is to blame, also slow the model of S3 down.
+        """
         from straybit.chaos.errors import Retry  # noqa: PLC0415 - only for tests with a cluster
 
         if invalid.retry is Retry.NEVER:
@@ -61,13 +67,16 @@ class Attempts:
 
 
 def attempts_of(item: pytest.Item) -> Attempts:
-    """Return the attempts of a test."""
+    """Return the record of how often a test has been tried, and why it was repeated."""
     return item.stash.setdefault(_ATTEMPTS, Attempts())
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)  # before the deferred failures are forgotten
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Raise InvalidTrial instead of an error that straybit's own parts have caused."""
+    """Leave a test without a verdict if straybit's own proxy or clients caused its error.
+
+    InvalidTrial is raised instead of that error.
+    """
     attempts = item.stash.get(_ATTEMPTS, None)
     if attempts is None or attempts.watch is None or attempts.trials is None:
         return (yield)
@@ -89,7 +98,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-    """Run the attempts of a test with a cluster."""
+    """Run a test that uses a cluster, and repeat it if the machine left it without a verdict."""
     if not isinstance(item, pytest.Function) or CLUSTER_FIXTURE not in item.fixturenames:
         return None
     if item.config.getoption("setupshow", False):
@@ -104,7 +113,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def _run_by_other_plugin(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
-    """Offer the test to plugins such as pytest-rerunfailures, and return whether one has run it.
+    """Offer a test to plugins such as pytest-rerunfailures; return whether one has run it.
 
     Only one plugin can run a test, and a hook cannot ask to come just before pytest's own.
     """

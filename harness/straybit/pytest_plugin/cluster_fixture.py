@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture(scope="session")
 def straybit_systems() -> Iterator[Pool]:
-    """The running system of this session. It is kept while tests ask for the same one."""
+    """The pool that keeps a running system for as long as tests ask for the same one."""
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - only if the fixture is used
     from straybit.targets.pool import Pool  # noqa: PLC0415 - as above
 
@@ -130,7 +130,7 @@ def cluster(
 
 
 def _begin_attempt(item: pytest.Item, options: dict[str, str]) -> ClusterTest:
-    """Start the record of a test, with what its earlier attempts have found."""
+    """Start the record of a test's new attempt, with what its earlier attempts have found."""
     test = ClusterTest(options, earlier_attempts=list(attempts.attempts_of(item).earlier))
     if previous := item.stash.get(CLUSTER_TEST, None):
         test.earlier_summaries = previous.list_bad_attempts()
@@ -146,7 +146,10 @@ def _begin_trials(
     *,
     pool: Pool,
 ) -> Trials:
-    """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
+    """Set up the object that creates a new test's trials on a running system.
+
+    Their failures are deferred, since the test may still call `expect_outcome`.
+    """
     from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
     from straybit.pytest_plugin.starting import late_harm_of  # noqa: PLC0415 - as above
 
@@ -170,7 +173,10 @@ def _begin_trials(
 
 
 def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
-    """Yield the result of each storm and trial, and the receivers that may not have read."""
+    """Yield JUnit properties with the result of each of a test's storms and trials.
+
+    They also name the nodes that may not have read a flipped message.
+    """
     from straybit.report.storm.summary import headline_of  # noqa: PLC0415 - as above
 
     for storm in trials.storms:

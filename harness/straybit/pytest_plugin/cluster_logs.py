@@ -25,7 +25,10 @@ class LogReader:
         self._files = None if home is None else LogFiles(home / "logs")
 
     def read(self) -> list[ServiceLine]:
-        """Return the lines so far, on the system's clock. An error becomes the last line."""
+        """Return the lines that the cluster has logged so far, timed by the system's clock.
+
+        An error while reading them becomes the last line.
+        """
         lines: list[ServiceLine] = []
         try:
             if (host := _compose_host(self._backend)) is not None:
@@ -38,7 +41,7 @@ class LogReader:
 
 
 def _compose_host(backend: Backend | None) -> ComposeHost | None:
-    """Return the backend if it runs a compose file."""
+    """Return a cluster's backend if that runs a compose file, and otherwise None."""
     if not isinstance(backend, TargetHost):
         return None
     from straybit.targets.compose.system.host import ComposeHost  # noqa: PLC0415 - slow, and the reference cluster does not need it

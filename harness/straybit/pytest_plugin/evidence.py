@@ -34,7 +34,10 @@ _COUNTED: WeakKeyDictionary[Backend, set[int]] = WeakKeyDictionary()
 
 @contextmanager
 def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterator[StormRecorder]:
-    """Record the storms of a test, and set its `spans`, `data` and `log` after the block."""
+    """Collect a test's evidence for the report: its storms, timeline, data checks and logs.
+
+    The `spans`, `data` and `log` of the test are set after the `with` block.
+    """
     assert test.trials is not None, "the cluster has started"
     backend = test.trials.system.backend
     began = backend.clock.now()

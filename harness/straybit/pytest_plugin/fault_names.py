@@ -18,7 +18,7 @@ _OWN_PACKAGES = ("straybit", "straybit_faults", "straybit_nodes")
 
 
 def uses_fault(item: pytest.Item, kind: type) -> bool:
-    """Return whether a test has a fault of this kind as a parameter, or names it in its code."""
+    """Return whether a test uses a class of fault, as a parameter or by name in its code."""
     return any(
         value is kind or isinstance(value, kind) or kind.__name__ in names
         for value, names in _walk(item)
@@ -26,7 +26,7 @@ def uses_fault(item: pytest.Item, kind: type) -> bool:
 
 
 def uses_name(item: pytest.Item, name: str) -> bool:
-    """Return whether a test, its fixtures or the project's functions in them mention a name."""
+    """Return whether a name occurs in a test, its fixtures, or the user's functions they call."""
     info = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
     definitions = info.name2fixturedefs.values() if info else ()
     fixtures = [overriding.func for *_, overriding in definitions]
@@ -34,7 +34,10 @@ def uses_name(item: pytest.Item, name: str) -> bool:
 
 
 def _walk(item: pytest.Item, fixtures: Sequence[object] = ()) -> Iterator[tuple[object, list[str]]]:
-    """Yield each value that a test uses, with the names in it if it is the project's function."""
+    """Yield each object that a test's code refers to, directly or through the user's functions.
+
+    For such a function, each item also has the names that occur in its code.
+    """
     parameters = getattr(getattr(item, "callspec", None), "params", {})
     test = inspect.unwrap(getattr(item, "function", uses_fault))
     values: list[object] = [test, *parameters.values(), *fixtures]
@@ -63,7 +66,7 @@ def _is_projects(function: FunctionType) -> bool:
 
 
 def _members(owners: Sequence[object], names: Sequence[str]) -> Iterator[object]:
-    """Yield the attributes with these names of the modules and classes among `owners`."""
+    """Yield the attributes with the given names of each module and class in `owners`."""
     for owner in owners:
         if isinstance(owner, ModuleType | type):
             yield from (inspect.getattr_static(owner, name, None) for name in names)

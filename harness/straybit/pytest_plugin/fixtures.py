@@ -115,9 +115,9 @@ def straybit_steady() -> None:
 
 @pytest.fixture(scope="session")
 def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
-    """The proxy that all links of `straybit_link` share.
+    """The proxy process that all uses of the fixture `straybit_link` share.
 
-    A new one is started after a test has added a wire.
+    A new one is started after a test has added a protocol parser (a wire).
     """
     from straybit.engine.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - only if the fixture is used
     from straybit_faults.wires.registry import added_wires  # noqa: PLC0415 - as above

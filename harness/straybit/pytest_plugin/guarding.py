@@ -34,7 +34,10 @@ _GUARD_OF_TEST: pytest.StashKey[AccessGuard] = pytest.StashKey()
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Note the target that the configuration names, unless a fixture overrides that."""
+    """Note which compose file a test runs on, to keep its fixtures away from the original.
+
+    That is the configured target, unless a fixture overrides it.
+    """
     stash = item.config.stash
     if CLUSTER_FIXTURE in getattr(item, "fixturenames", ()):
         fixtures = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
@@ -53,7 +56,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 def pytest_fixture_setup(
     fixturedef: pytest.FixtureDef[Any], request: pytest.FixtureRequest
 ) -> Generator[None, object, object]:
-    """Guard the setup and the teardown of a user's fixture."""
+    """Keep a user's fixture from reaching the original application, in setup and teardown."""
     config = request.config
     file = None if _is_own(fixturedef) else config.stash.get(_FILE, None)
     if guard := file and _find_guard(config, file):
@@ -73,7 +76,7 @@ def _is_own(fixturedef: pytest.FixtureDef[Any]) -> bool:
 def _guarding(
     fixturedef: pytest.FixtureDef[Any], guard: AccessGuard
 ) -> Generator[None, object, object]:
-    """Guard a fixture's setup, and arrange for its teardown to be guarded, too.
+    """Block access to the original application during a fixture's setup and its teardown.
 
     Finalizers run from last to first, so the two that this adds enclose those of the fixture.
     """
@@ -87,10 +90,11 @@ def _guarding(
 
 
 def _find_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
-    """Return the guard for a compose file, or None unless its tests run on a copy.
+    """Return the object that keeps test code from reaching a compose file's own containers.
 
-    Guards are cached by project and engine, too, since an earlier fixture may have chosen others
-    for the same file.
+    Return None unless that file's tests run on a copy.
+    These guards are cached by project and engine, too.
+    An earlier fixture may have chosen others for the same file.
     """
     from straybit.backends.containers.variables import users_environment  # noqa: PLC0415 - only for a compose file
 
@@ -121,7 +125,10 @@ def _make_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
 
 
 def guard_test(item: pytest.Item, guard: AccessGuard) -> None:
-    """Guard all code from now until the fixture that is being set up has been torn down."""
+    """Keep a test's code from reaching the original application, from now on.
+
+    This lasts until the fixture that is being set up has been torn down.
+    """
     block = ExitStack()
     item.addfinalizer(block.close)
     block.enter_context(guard.active())
@@ -132,7 +139,7 @@ def guard_test(item: pytest.Item, guard: AccessGuard) -> None:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add to a failure how a program reaches the copy's ports.
+    """Add advice to a failed test's report on how a program can reach the copy's ports.
 
     The kernel gives no reason when it refuses a connection to the original.
     """

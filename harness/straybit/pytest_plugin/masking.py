@@ -25,7 +25,7 @@ _STRUCTURE = ("type", "style")
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Mask a report, and keep the structure of its traceback."""
+    """Mask known secrets in pytest's report of a test, and keep its traceback's structure."""
     report = yield
     if not is_reported(item):
         return report

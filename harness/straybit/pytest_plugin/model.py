@@ -24,7 +24,7 @@ from straybit.targets.reference.system import ClusterSystem
 def start_model(
     request: pytest.FixtureRequest, test: ClusterTest, pool: Pool, topology: Topology
 ) -> tuple[ReferenceCluster, ClusterSystem]:
-    """Return the cluster and the system that the fixtures of a test ask for."""
+    """Start or reuse the model of S3 as a test's fixtures ask; return its cluster and system."""
 
     def fixture(name: str) -> Any:  # noqa: ANN401 - a user can override each
         return request.getfixturevalue(f"straybit_{name}")
@@ -52,7 +52,7 @@ def start_model(
 def _get_cluster(
     pool: Pool, topology: Topology, backend: str, defences: str, seed: int, attempts: Attempts
 ) -> ReferenceCluster:
-    """Return the reference cluster for a test, from the pool.
+    """Start or reuse the running model of S3 for a test, and return it.
 
     If it cannot start, fail the test with a plain message and without an internal traceback.
     """

@@ -82,7 +82,7 @@ OPTIONS = (
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add a group of options, each of which can also be set in the configuration file."""
+    """Add straybit's options to pytest, both for the command line and for `pytest.ini`."""
     group = parser.getgroup("straybit", "straybit: flip one bit of one message")
     for name, text in FLAGS:
         group.addoption(f"--straybit-{name}", dest=dest(name), action="store_true", help=text)
@@ -110,7 +110,10 @@ def choose_seed(text: str) -> int:
 
 
 def min_storm_s(config: pytest.Config) -> float:
-    """Return the length that `--straybit-storm` asks for, or 0. Raises UsageError."""
+    """Return the minimum length of a storm in seconds, from `--straybit-storm`, or 0.
+
+    Raises UsageError.
+    """
     if not (text := setting(config, "storm")):
         return 0.0
     from straybit.inputs.units import parse_duration  # noqa: PLC0415 - only with this option
@@ -122,7 +125,10 @@ def min_storm_s(config: pytest.Config) -> float:
 
 
 def refuse_check_options(config: pytest.Config) -> None:
-    """Raise UsageError if a check option is on the command line. `addopts` may contain them."""
+    """Raise UsageError if an option that needs `--straybit-check` is on the command line.
+
+    `addopts` may contain such options.
+    """
     typed = {str(argument).partition("=")[0] for argument in config.invocation_params.args}
     for name, _, _ in CHECK_OPTIONS:
         if f"--straybit-{name}" in typed:
@@ -130,6 +136,6 @@ def refuse_check_options(config: pytest.Config) -> None:
 
 
 def changed_settings(**values: str) -> dict[str, str]:
-    """Return those of some options whose values are not the defaults."""
+    """Return those of the given pytest options of straybit that differ from their defaults."""
     defaults = {name: default for name, default, _ in OPTIONS}
     return {name: value for name, value in values.items() if value != defaults[name]}

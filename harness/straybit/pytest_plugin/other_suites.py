@@ -17,7 +17,7 @@ _LEFT_OUT: pytest.StashKey[set[Path]] = pytest.StashKey()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Ignore the folder of a drafted suite that has another target than this run.
+    """Keep pytest from collecting a drafted suite that has another target than this run.
 
     pytest does not ask about a folder that the user has named.
     """
@@ -28,7 +28,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_report_collectionfinish(config: pytest.Config) -> list[str]:
-    """Say how to run each suite that was left out."""
+    """Tell the user how to run each drafted suite that this pytest run has not collected."""
     paths: set[Path] = config.stash.get(_LEFT_OUT, set())
     start = config.invocation_params.dir
     folders = sorted(shlex.quote(os.path.relpath(path, start)) for path in paths)

@@ -19,7 +19,7 @@ _WITH_TESTS = "straybit.drivers.contract"
 
 
 class _PlainFinder:
-    """Finds straybit's modules before pytest's import hook does."""
+    """An import finder that loads straybit's modules without pytest's rewriting of assertions."""
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None, /
@@ -30,7 +30,7 @@ class _PlainFinder:
 
 
 def import_plainly(config: pytest.Config) -> None:
-    """Use Python's own loader and bytecode for straybit until this run of pytest ends."""
+    """Import straybit's modules without pytest's rewriting of assertions, until the run ends."""
     finder = _PlainFinder()
     sys.meta_path.insert(0, finder)
     config.add_cleanup(lambda: sys.meta_path.remove(finder))

@@ -25,9 +25,9 @@ PROGRESS: pytest.StashKey[Progress] = pytest.StashKey()
 
 
 class Progress(logging.Handler):
-    """Shows a status during each phase of a test with a cluster, when pytest prints nothing.
+    """A pytest plugin that shows what a test with a cluster is doing while pytest is silent.
 
-    `-qq` leaves only the announcements.
+    It also prints announcements of what straybit is about to do. `-qq` leaves only those.
     """
 
     def __init__(self, config: pytest.Config) -> None:
@@ -49,11 +49,11 @@ class Progress(logging.Handler):
         return self._config.pluginmanager.has_plugin("terminalreporter")
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Print an announcement."""
+        """Print a logged announcement of what straybit is about to do on pytest's terminal."""
         self._write_line(record.getMessage(), is_announcement=True)
 
     def report_step(self, test: str, text: str) -> None:
-        """Print a line about a part of a test, such as a round of a storm."""
+        """Print a line of progress about a part of a test, such as a round of a storm."""
         from straybit.quoting import gate  # noqa: PLC0415 - only if straybit is used
 
         if not self._is_quiet:
@@ -93,17 +93,20 @@ class Progress(logging.Handler):
                 self._screen = None
 
     def showing_waits(self) -> AbstractContextManager[None]:
-        """Show what straybit waits for during a block outside all tests."""
+        """Show on the terminal what straybit waits for, during a `with` block outside all tests."""
         return nullcontext() if self._is_quiet else self._showing("straybit", pytest.Stash())
 
     def pytest_sessionstart(self) -> None:
-        """Keep a failure's captured log from repeating the announcements."""
+        """Keep straybit's printed announcements out of the log that pytest shows for a failure."""
         if plugin := self._config.pluginmanager.get_plugin("logging-plugin"):
             plugin.report_handler.addFilter(lambda record: record.name != LOGGER)
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Show the status during a phase. A check forks this process, so it gets no thread."""
+        """Show a status line on the terminal during a test's setup, call and teardown.
+
+        `--straybit-check` forks this process, so it gets no status line, which needs a thread.
+        """
         __tracebackhide__ = True
         uses_cluster = CLUSTER_FIXTURE in getattr(item, "fixturenames", ())
         is_wanted = uses_cluster and self._has_terminal and not self._is_quiet
@@ -117,20 +120,21 @@ class Progress(logging.Handler):
 
     @pytest.hookimpl(wrapper=True, trylast=True)  # it ends before the terminal's summary
     def pytest_sessionfinish(self) -> Generator[None, object, object]:
-        """Show the status while an interrupted run stops its cluster."""
+        """Show a status line on the terminal while an interrupted run stops its cluster."""
         with self._display:
             if self._has_had_cluster:
                 self._display.enter_context(self._showing("straybit", pytest.Stash()))
             return (yield)
 
     def pytest_enter_pdb(self) -> None:
-        """Leave the terminal to the debugger."""
+        """Remove straybit's status line from the terminal when the debugger starts."""
         self._display.close()
 
 
 def _end_with_percentage(terminal: pytest.TerminalReporter) -> None:
-    """End a line of letters as pytest would, for which it has no public way.
+    """End pytest's line of progress dots with its percentage, as pytest itself would.
 
+    pytest has no public way to do that.
     With `-v`, each line has its percentage already, and pytest always writes the last one.
     """
     has_letters = terminal.verbosity <= 0 and terminal._tw.width_of_current_line

@@ -93,7 +93,7 @@ class SuiteRecorder:
                 self._journal.start_test(nodeid)
 
     def add(self, report: _Report) -> None:
-        """Take the report of one phase, and record the test if that was its last."""
+        """Take pytest's report of one phase of a test, and record the test after its last one."""
         if not self._is_open:
             return
         if sentence := getattr(report, SENTENCE, ""):
@@ -166,7 +166,7 @@ class SuiteRecorder:
         return msgspec.convert({**details, "status": status, "when": when}, PytestResult)
 
     def _status_of(self, report: _Report) -> str:
-        """Return the word under which pytest counts a report; empty if it does not count."""
+        """Return the category, such as `failed`, in which pytest counts a report; or ""."""
         if isinstance(report, pytest.CollectReport):
             return ERROR if report.failed else report.outcome
         status = self._config.hook.pytest_report_teststatus(report=report, config=self._config)
@@ -192,7 +192,7 @@ class SuiteRecorder:
                 self._last_lines.insert(0, f"no file of replay commands: {error}")
 
     def _why_stopped(self, interrupt: BaseException | None) -> str:
-        """Return what went wrong with the run as a whole, if anything."""
+        """Return why a pytest run was interrupted, or failed outside its tests; or ""."""
         if self._termination is not None and self._termination.was_called:
             return "pytest was stopped by SIGTERM"
         if interrupt is not None:
@@ -205,7 +205,10 @@ class SuiteRecorder:
         return f"pytest exited with code {code} for a reason outside the tests"
 
     def _forbid_untested(self) -> str:
-        """Fail a run that has passed without some services, if skips are forbidden. Return why."""
+        """Fail a pytest run that has left services untested, under `--straybit-forbid-skip`.
+
+        Return the reason, or an empty string.
+        """
         has_passed = self._session.exitstatus == pytest.ExitCode.OK
         if not (has_passed and self._untested and is_on(self._config, "forbid-skip")):
             return ""
@@ -239,7 +242,10 @@ class SuiteRecorder:
             replace_file(path, text.encode(errors="surrogateescape"))
 
     def print_summary(self, terminal: pytest.TerminalReporter) -> None:
-        """Print the verdicts, try any fix, and print the short answer and the report's path."""
+        """Print straybit's summary at the end of a pytest run.
+
+        Print the verdicts, try any suggested fix, and print the conclusion and the report's path.
+        """
         if self._unread:
             terminal.write_line(
                 f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
@@ -263,7 +269,10 @@ class SuiteRecorder:
             terminal.write_line(f"straybit: {line}")
 
     def _try_fix(self, terminal: pytest.TerminalReporter) -> TriedFix | None:
-        """Try the fix of a run that was not stopped, if it has one, and add that to the report."""
+        """Try a fix for the failed tests on a new copy, and add the result to the report.
+
+        Do nothing if the run was stopped, or no failure calls for a change of the compose files.
+        """
         if self._was_stopped or not self._config.stash[EVIDENCE]:
             return None
         from straybit.pytest_plugin.fix.proposal import Proposal  # noqa: PLC0415 - only after a failure on a copy
@@ -296,7 +305,10 @@ def _duration_of(report: _Report) -> float:
 
 
 def _choose_folder(config: pytest.Config) -> Path:
-    """Return the folder of the report, which must not replace that of a check."""
+    """Return the folder for the report of a pytest run.
+
+    With `--straybit-check`, that is a subfolder, so that it does not replace that option's report.
+    """
     folder = report_folder(config)
     return folder / "pytest" if is_on(config, "check") else folder
 

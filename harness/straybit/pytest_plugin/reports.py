@@ -35,7 +35,7 @@ CLUSTER_FIXTURE = "straybit_systems"
 
 @dataclass
 class ClusterTest:
-    """What a test with a cluster did.
+    """The record of what one test with a cluster did, from which its report is made.
 
     `options` repeat the test, and `replay` repeats its last trial.
     `about` has the members of a journal's `RunStarted` that describe the cluster.
@@ -67,12 +67,12 @@ class ClusterTest:
 
     @property
     def storms(self) -> tuple[StormRecord, ...]:
-        """The storms that have begun."""
+        """The storms that the test has begun."""
         return tuple(self.trials.storms) if self.trials else ()
 
     @property
     def needs_whole_test(self) -> bool:
-        """Whether only the whole test can repeat a failure, and not `straybit replay`.
+        """Whether a failure can only be repeated by running its test, not by `straybit replay`.
 
         That is so on a user's system if the last trial did no harm, since its replay would pass.
         """
@@ -84,7 +84,10 @@ class ClusterTest:
         return record is None or record.outcome not in DANGEROUS
 
     def list_bad_attempts(self) -> tuple[AttemptSummary, ...]:
-        """Return the attempts so far that failed or saw harm, which a later one may not repeat."""
+        """Return summaries of a test's attempts that have failed or seen harm.
+
+        They are kept because a later attempt may not show the same.
+        """
         from straybit.report.suite.cells import summarize_attempt  # noqa: PLC0415 - as above
         from straybit.report.suite.story import ReportedTest  # noqa: PLC0415 - as above
 
@@ -130,7 +133,7 @@ USES_STRAYBIT = "straybit_used"
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test if a trial saw harm that the test did not expect, or evidence is missing."""
+    """Fail a test if a trial saw harm that it did not expect, or it has an unaccepted gap."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     if trials is None:
         return (yield)
@@ -150,7 +153,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 
 
 def _reconsider(error: BaseException, trials: Trials) -> None:
-    """Turn a test's error into a skip or an expected failure if it is one, or add advice.
+    """Turn a test's error into a skip or an expected failure where due, or add advice to it.
 
     A test is skipped if it needs a blank of the description, and a failure is expected if the test
     accepts its risk. Neither hides harm.
@@ -214,7 +217,10 @@ def _uses_cluster(item: pytest.Item) -> bool:
 
 
 def is_reported(item: pytest.Item) -> bool:
-    """Return whether a test is a reason to write a report. A check reports links itself."""
+    """Return whether a test uses straybit in a way that calls for a report of the run.
+
+    With `--straybit-check`, `straybit_link` does not count, since that option reports it itself.
+    """
     uses_link = "straybit_link" in getattr(item, "fixturenames", ())
     return _uses_cluster(item) or (uses_link and not is_on(item.config, "check"))
 
@@ -262,7 +268,10 @@ def _explain_failure(
 
 
 def _missing_verdict(error: BaseException) -> list[tuple[str, str]]:
-    """Return a section on an InvalidTrial, which pytest's tracebacks show like any error."""
+    """Return a section for pytest's report that explains why a trial has no verdict.
+
+    pytest's tracebacks show an InvalidTrial like any other error.
+    """
     from straybit.chaos.errors import InvalidTrial, TargetError  # noqa: PLC0415 - as above
     from straybit.quoting import gate  # noqa: PLC0415 - as above
     from straybit.report.console.failure import explain_error  # noqa: PLC0415 - as above
@@ -294,7 +303,10 @@ def _keep_logs(item: pytest.Item, test: ClusterTest) -> None:
 def _attach_evidence(
     item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport
 ) -> None:
-    """Add to pytest's report what only the process that ran the test can know."""
+    """Attach a test's trials and failure details to pytest's report of it.
+
+    Only the process that ran the test knows them.
+    """
     from straybit.report.suite import items  # noqa: PLC0415 - only for tests that use straybit
 
     test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
@@ -312,7 +324,7 @@ def _attach_evidence(
 
 
 def describe_item(item: pytest.Item) -> ReportedTest:
-    """Return what is known about a test apart from its trials and storms."""
+    """Return the report's entry for a test, without the results of its trials and storms."""
     from straybit.report.suite import items, story  # noqa: PLC0415 - as above
 
     test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
@@ -333,7 +345,10 @@ def describe_item(item: pytest.Item) -> ReportedTest:
 
 
 def _declared(item: pytest.Item, name: str) -> list[str]:
-    """Return the lines of a list in a test's module, which `init` drafts."""
+    """Return the strings in a module-level list of a test's file, such as `straybit_not_tested`.
+
+    `init` drafts these lists.
+    """
     lines = getattr(getattr(item, "module", None), name, None) or []
     return list(map(str, lines if isinstance(lines, list | tuple) else [lines]))
 
@@ -366,7 +381,7 @@ def _with_evidence(summary: ReportedTest, test: ClusterTest) -> ReportedTest:
 def pytest_make_collect_report(
     collector: pytest.Collector,
 ) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
-    """Report a skipped module as an error if one of its tests must not be skipped."""
+    """Report a skipped test module that uses straybit as an error, if skips are forbidden."""
     report = yield
     if report.passed or not _uses_straybit(collector):
         return report
@@ -378,7 +393,7 @@ def pytest_make_collect_report(
 
 
 def _must_run(item: pytest.Item) -> bool:
-    """Return whether skipping this test is forbidden."""
+    """Return whether `--straybit-forbid-skip` forbids skipping this test."""
     if not is_on(item.config, "forbid-skip"):
         return False
     fixtures = getattr(item, "fixturenames", ())
@@ -386,7 +401,10 @@ def _must_run(item: pytest.Item) -> bool:
 
 
 def _uses_straybit(module: pytest.Collector) -> bool:
-    """Return whether a check is running, or an uncollected module uses a straybit fixture."""
+    """Return whether a test module that was not collected uses straybit, from its source.
+
+    That is so if it names one of straybit's fixtures, and always with `--straybit-check`.
+    """
     if is_on(module.config, "check"):
         return True
     try:
@@ -439,7 +457,10 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
 
 
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
-    """Count a test without a verdict as an error, and late harm as a failure in any phase."""
+    """Make pytest count a test without a verdict as an error.
+
+    Harm that appears after a recovery counts as a failure, even in setup or teardown.
+    """
     if report.failed and hasattr(report, LATE_HARM):
         return "failed", "F", "FAILED"
     return ("error", "E", "ERROR") if report.failed and hasattr(report, UNPROVEN) else None

@@ -21,26 +21,29 @@ _SAVE_CURSOR, _GO_BACK = "\x1b7", "\x1b8"
 
 
 class AnyScreen(Protocol):
-    """A place to show lines and a status: this process's `Screen`, or that of another.
+    """An interface for printing lines and a changing status line on pytest's terminal.
 
-    `silent_since` is the time of its last line.
+    That terminal may belong to another process. `silent_since` is the time of the last line.
     """
 
     is_live: bool
     silent_since: float
 
     def write_line(self, line: str, *, is_announcement: bool = False) -> None:
-        """Print a line of its own. Other processes may have the same announcement."""
+        """Print a line that stays on the terminal.
+
+        If it `is_announcement`, other processes may print the same one.
+        """
 
     def show_status(self, status: Status, /) -> None:
-        """Replace the status."""
+        """Replace the terminal's status line, which shows what a test is waiting for."""
 
     def close(self) -> None:
-        """Erase the status."""
+        """Erase the status line from the terminal."""
 
 
 class Screen:
-    """Prints lines that stay, and if it `is_live`, a status below pytest's unfinished line.
+    """Prints lines on pytest's terminal, and if `is_live`, a status below pytest's own output.
 
     The cursor always returns to where pytest left it, which rich's own `Live` cannot do.
     Errors are ignored, because a closed pipe must not end a test.
@@ -71,7 +74,7 @@ class Screen:
         return self._cleanup.enter_context(copy)
 
     def write_line(self, line: str, *, is_announcement: bool = False) -> None:
-        """Print a line of its own, below any line that pytest has not finished."""
+        """Print a line that stays on the terminal, below any that pytest has not finished."""
         with self._lock:
             self._erase_status()
             if self._terminal and not self._is_worker and self._writer.width_of_current_line:
@@ -83,7 +86,7 @@ class Screen:
             self.silent_since = time.monotonic()
 
     def show_status(self, *statuses: RenderableType) -> None:
-        """Replace the status with the first line of each of the `statuses`."""
+        """Redraw the terminal's status area, with the first line of each of the `statuses`."""
         with self._lock, suppress(OSError):
             if not statuses:
                 self._erase_status()
@@ -104,7 +107,7 @@ class Screen:
             self._write(f"{make_room}{_SAVE_CURSOR}{''.join(lines)}{_ERASE_BELOW}{_GO_BACK}")
 
     def close(self) -> None:
-        """Erase the status."""
+        """Erase the status lines from the terminal, and release its stream."""
         with self._lock, suppress(OSError):
             self._erase_status()
             self._cleanup.close()

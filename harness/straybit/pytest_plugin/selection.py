@@ -20,7 +20,10 @@ _REPEAT_STEP = "__pytest_repeat_step_number"
 
 
 class Selection:
-    """A plugin that notes the tests before any deselection, and just before pytest-split's."""
+    """A pytest plugin that records which tests were collected before any was deselected.
+
+    It also records those that were left just before pytest-split chose its share.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         self._collected: list[pytest.Item] = []
@@ -29,13 +32,13 @@ class Selection:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True, specname="pytest_collection_modifyitems")
     def pytest_note_collected(self, items: list[pytest.Item]) -> Generator[None, object, object]:
-        """Remember all tests."""
+        """Remember all collected tests, before `-k`, `-m` or any plugin deselects some."""
         self._collected = list(items)
         return (yield)
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        """Remember the tests that `-k`, `-m` and other plugins have left.
+        """Remember the tests that remain after `-k`, `-m` and other plugins have deselected some.
 
         pytest-split also asks to be last. It is, as long as it registers its hook after this one.
         """
@@ -43,11 +46,17 @@ class Selection:
             self._before_split = list(items)
 
     def uses_straybit(self, session: pytest.Session) -> bool:
-        """Return whether a test of this job, or of another job of its split, uses straybit."""
+        """Return whether any selected test uses straybit.
+
+        The tests that pytest-split has given to other CI jobs count, too.
+        """
         return any(map(is_reported, [*session.items, *self._before_split]))
 
     def describe(self, session: pytest.Session) -> dict[str, Any]:
-        """Return members of the journal's `Suite` as built-in types."""
+        """Return the ids of the collected and the repeated tests, for the run's journal.
+
+        The result has members of the journal's `Suite`, as built-in types.
+        """
         selected = set(session.items)
         collected = [item for item in self._collected if item in selected or is_reported(item)]
         return {
@@ -58,7 +67,7 @@ class Selection:
 
 
 def _find_repeats(items: Iterable[pytest.Item]) -> dict[str, str]:
-    """Return the id without its repetition for each test that pytest-repeat has multiplied."""
+    """Map the id of each repetition that pytest-repeat has made to the id of the original test."""
     repeats = {}
     for item in items:
         callspec = getattr(item, "callspec", None)

@@ -20,13 +20,16 @@ _BY_BACKEND: pytest.StashKey[dict[str, ModelSpeed]] = pytest.StashKey()
 
 @dataclass
 class ModelSpeed:
-    """A factor of slow motion. It never falls, since a machine that was busy tends to stay so."""
+    """The factor by which the model of S3 is slowed down on a busy machine.
+
+    It never falls, since a machine that was busy tends to stay so.
+    """
 
     factor: int
     is_fixed: bool = False
 
     def slow_down(self) -> bool:
-        """Double the factor, and return whether that was possible."""
+        """Double the slowdown of the model of S3, and return whether that was possible."""
         if self.is_fixed or self.factor >= MAX_FACTOR:
             return False
         self.factor *= 2
@@ -34,7 +37,10 @@ class ModelSpeed:
 
 
 def find_speed(config: pytest.Config, backend: str, wanted: str | int) -> ModelSpeed:
-    """Return the speed for a test. `wanted` is the value of `straybit_slow_motion`."""
+    """Return the factor by which to slow the model of S3 down for a test.
+
+    `wanted` is the value of `straybit_slow_motion`.
+    """
     text = str(wanted).strip().lower()
     if text != AUTO:
         return ModelSpeed(_parse_factor(text), is_fixed=True)

@@ -57,7 +57,7 @@ _MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:
-    """Let errors name pytest's options until the end of this test."""
+    """Make straybit's error messages suggest pytest's options, until the end of this test."""
     scope = ExitStack()
     scope.enter_context(for_pytest())
     request.addfinalizer(scope.close)
@@ -66,9 +66,9 @@ def advise_pytest_options(request: pytest.FixtureRequest) -> None:
 def check_model_settings(
     config: pytest.Config, changed: Mapping[str, str], *, is_named: bool
 ) -> None:
-    """Tell the user about `changed` settings of the model, which their own target cannot follow.
+    """Tell the user that `changed` options apply only to the model of S3, not to their target.
 
-    A target from a fixture may be built from these settings, or share a suite with the model.
+    A target from a fixture may be built from these options, or share a suite with the model.
     """
     announced = config.stash.setdefault(_ANNOUNCED, set())
     for name, value in changed.items():
@@ -82,7 +82,7 @@ def check_model_settings(
 
 
 def needs_pytest_path(config: pytest.Config, name: str) -> bool:
-    """Return whether the target `MODULE:ATTR` may have been found only through pytest's path."""
+    """Return whether a target `MODULE:ATTR` may be importable only through pytest's `sys.path`."""
     package = name.partition(":")[0].partition(".")[0]
     if ":" not in name or package not in sys.modules:
         return False
@@ -102,9 +102,10 @@ def get_system(
     *,
     item: pytest.Item,
 ) -> System:
-    """Return the running system of a target, for a test. On a copy, guard the test.
+    """Start or reuse the running system of a target, and return it for a test.
 
-    If it cannot start, fail the test with a one-line message.
+    On a copy, also keep the test from reaching the original.
+    If the system cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
     """
     from straybit.pytest_plugin.side_by_side.worker import WORKER  # noqa: PLC0415 - as below
@@ -163,7 +164,7 @@ def get_system(
 
 
 def _note_fixable(item: pytest.Item, system: ComposeSystem) -> None:
-    """Remember a test's system if a fix can be tried for it.
+    """Remember a test's system if straybit could try a fix of its compose files after a failure.
 
     A fix is for the user's files as they are, and not for an update that a run has chosen.
     """
@@ -177,16 +178,20 @@ _LATE_HARM: WeakKeyDictionary[Pool, LateHarmWatch] = WeakKeyDictionary()
 
 
 def late_harm_of(systems: Pool) -> LateHarmWatch:
-    """Return the watch that the tests of a pool share. It ends with the pool, as its systems do."""
+    """Return the shared watcher that notices if a system breaks again after it recovered.
+
+    All tests that use this pool of running systems share it.
+    It ends with the pool, as those systems do.
+    """
     return _LATE_HARM.setdefault(systems, LateHarmWatch())
 
 
 def forget_faults_with_test(
     request: pytest.FixtureRequest, target: Target | Compose, systems: Pool
 ) -> None:
-    """Forget a test's faults when it ends, if its target is one that a fixture has written.
+    """Stop watching for delayed harm when a test ends, if a fixture has made its target.
 
-    Such a target must not be probed for late harm after its test: it may need other fixtures.
+    Such a target must not be probed after its test: it may need other fixtures.
     """
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
 
@@ -211,7 +216,10 @@ def describe_host(test: ClusterTest, host: Backend) -> None:
 
 @contextmanager
 def keeping_copy(system: System, test: ClusterTest, *, is_wanted: bool) -> Iterator[None]:
-    """If a test fails in the block, let its copy outlast the run, and say how to look at it."""
+    """Keep a test's copy after the run if the test fails, as `--straybit-keep-copy` asks.
+
+    Also tell the user how to look at that copy.
+    """
     yield
     if not (is_wanted and test.has_failed):
         return
@@ -226,12 +234,12 @@ def keeping_copy(system: System, test: ClusterTest, *, is_wanted: bool) -> Itera
 
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:
-    """Return the watch for the test that is about to use a cluster."""
+    """Return an object that tells whether a busy machine is to blame for a test's error."""
     return StarvationWatch(system.backend, lambda: cluster.last_reply)
 
 
 def parse_max_writes(text: str) -> int:
-    """Return the limit of the workload, or fail the test."""
+    """Parse the value of `--straybit-max-writes`, and fail the test if it is invalid."""
     if not text.strip().isdecimal():
         pytest.fail(
             f"--straybit-max-writes {text!r} must be 0 or a positive integer", pytrace=False
@@ -258,7 +266,10 @@ def skip_without_writes(item: pytest.Item, cluster: Cluster) -> None:
 
 @contextmanager
 def releasing_disks(cluster: Cluster, test: ClusterTest) -> Iterator[None]:
-    """End the faults of disks after a test. If it has failed, the drivers' data stays."""
+    """Clean up a test's disk faults at the end of a `with` block.
+
+    If the test has failed, the data that the drivers wrote stays in the stores.
+    """
     try:
         yield
     finally:

@@ -33,8 +33,9 @@ from straybit.report.suite.story import ReportedTest
 
 @dataclasses.dataclass(kw_only=True)
 class StormRecorder(StormWatcher):
-    """Adds `data`, `effects` and `log` to the rounds of a test, spools them, and shows progress.
+    """Collects the evidence of each round of a test's storms, and saves it to disk at once.
 
+    It adds `data`, `effects` and `log` to each round, and shows progress.
     `describe_test` returns the test without evidence. For `counted`, see `check_data`.
     """
 
@@ -53,20 +54,20 @@ class StormRecorder(StormWatcher):
         self.spool.clear()  # of an earlier attempt
 
     def storm_began(self, storm: StormRecord) -> None:
-        """Spool the storm as interrupted, which is true unless its end follows."""
+        """Save a new storm to disk as interrupted, which holds unless its end is saved later."""
         storms = (*self.trials.storms[:-1], replace(storm, was_interrupted=True))
         self.spool.create()
         self.spool.save_test(replace(self.describe_test(), storms=storms))
         self.report_step(describe_start(storm))
 
     def round_began(self, storm: StormRecord, plan: str) -> None:
-        """Remember the round's trial, and where its log lines begin."""
+        """Remember the trial of a storm's new round, and where its log lines begin."""
         self._logs = LogReader(self.trials.system.backend, self.home)
         self._running = self.trials.made[-1]
         self._rounds.add(self._running)
 
     def round_ended(self, storm: StormRecord, trial: Trial) -> None:
-        """Complete the record of the round, and spool it."""
+        """Complete the record of a storm's round with its evidence, and save it to disk."""
         with DeferredSignals():
             data = self._record_data(storm, trial.history) if trial.record else None
             effects = tuple(trial.history.effects)
@@ -82,26 +83,35 @@ class StormRecorder(StormWatcher):
         self.report_step(describe_last_round(storm))
 
     def storm_ended(self, storm: StormRecord) -> None:
-        """Spool the final record, and the history of a round that was cut short."""
+        """Save a storm's final record to disk, and the history of a round that was cut short."""
         with DeferredSignals():
             self._spool_history()
             self.save()
 
     def save(self) -> None:
-        """Spool the storms as they are now. An expectation can fail a round after their end."""
+        """Save the current records of the test's storms to disk.
+
+        An expectation can still fail a round after the storms have ended.
+        """
         if self.trials.storms:
             with DeferredSignals():
                 test = replace(self.describe_test(), storms=tuple(self.trials.storms))
                 self.spool.save_test(test)
 
     def other_trials(self) -> Trials:
-        """Return the trials of the test without the rounds of its storms, and without asides."""
+        """Return the trials of the test that are not rounds of a storm.
+
+        Trials that do not count for the test's result, such as a tried rollback, are left out, too.
+        """
         omitted = {*self._rounds, *self.trials.asides}
         others = tuple(trial for trial in self.trials.made if trial not in omitted)
         return dataclasses.replace(self.trials, made=others)
 
     def other_faults(self, periods: Iterable[FaultPeriod]) -> list[FaultPeriod]:
-        """Return the periods that belong to no round, and to no aside."""
+        """Return the records of those faults that belong to no round of a storm.
+
+        The faults of trials that do not count for the test's result are left out, too.
+        """
         omitted = [*self._rounds, *self.trials.asides]
         own = {(fault.name, fault.began) for trial in omitted for fault in trial.history.faults}
         return [period for period in periods if (period.name, period.began) not in own]

@@ -35,14 +35,14 @@ _CONFIG_NAMES = (
 
 @dataclass(frozen=True)
 class _SuiteConfig:
-    """A configuration file of pytest. `target` is empty if it names none."""
+    """A configuration file of pytest, and the straybit target that it names, or ""."""
 
     path: Path
     target: str
 
 
 def locate_target(config: pytest.Config, name: str) -> str:
-    """Return the path of a target, looking first beside the configuration file that names it."""
+    """Return the path of a target, looking first beside pytest's configuration file."""
     if config.inipath is not None and name == config.getini(dest("target")):
         beside = config.inipath.parent / name
         if beside.is_file():
@@ -51,7 +51,7 @@ def locate_target(config: pytest.Config, name: str) -> str:
 
 
 def require_suite_target(config: pytest.Config, test_file: Path) -> None:
-    """Fail the test if a configuration file that pytest has not read gives it another target."""
+    """Fail a test if its own pytest configuration file, which was not read, has another target."""
     if (suite := _find_mismatch(config, test_file)) is None:
         return
     actual = _identify(config, setting(config, "target"), config.inipath)
@@ -66,13 +66,16 @@ def require_suite_target(config: pytest.Config, test_file: Path) -> None:
 
 
 def is_other_suite(config: pytest.Config, folder: Path) -> bool:
-    """Return whether `folder` is a drafted suite whose tests this run would give another target."""
+    """Return whether a folder holds a drafted suite that is meant for another target."""
     is_drafted = all((folder / name).is_file() for name in (DESCRIPTION, SETTINGS, TESTS))
     return is_drafted and _find_mismatch(config, folder / TESTS) is not None
 
 
 def is_target_explicit(config: pytest.Config) -> bool:
-    """Return whether the command line names a target, or a configuration file that has one."""
+    """Return whether the user has chosen the target on pytest's command line.
+
+    That includes naming a configuration file that has a target.
+    """
     if config.getoption("inifilename") and setting(config, "target"):
         return True
     arguments = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
@@ -81,7 +84,7 @@ def is_target_explicit(config: pytest.Config) -> bool:
 
 
 def _target_in(arguments: Sequence[str]) -> str:
-    """Return the target that these arguments of pytest name, or an empty string."""
+    """Return the straybit target that some command-line arguments of pytest name, or ""."""
     parser = ArgumentParser(add_help=False, allow_abbrev=False)
     parser.add_argument("--straybit-target", dest="target", nargs="?")
     parser.add_argument("-o", "--override-ini", action="append", default=[])
@@ -94,7 +97,7 @@ def _target_in(arguments: Sequence[str]) -> str:
 
 
 def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return the configuration of a test, if it names another target than this run has."""
+    """Return a test's own pytest configuration file, if it names another target than this run."""
     suite = None if is_target_explicit(config) else _find_unread_config(config, test_file)
     if suite is None:
         return None
@@ -103,7 +106,7 @@ def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | Non
 
 
 def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return the file that should decide a test's target, unless pytest has read it.
+    """Return the pytest configuration file that should set a test's target, if it is unread.
 
     That is the nearest one with a target. A suite without any is meant for the reference cluster.
     """
@@ -118,7 +121,7 @@ def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig 
 
 
 def _configs_above(test_file: Path) -> Iterator[_SuiteConfig]:
-    """Yield the configuration of each folder that contains a file, beginning with the nearest."""
+    """Yield the pytest configuration of each folder above a test file, the nearest first."""
     for folder in test_file.parents:
         for name in _CONFIG_NAMES:
             if suite := _read_config(folder / name):
@@ -141,7 +144,10 @@ def _read_config(path: Path) -> _SuiteConfig | None:
 
 
 def _identify(config: pytest.Config, target: str, named_in: Path | None) -> str:
-    """Return a description of a target that does not depend on which file names it."""
+    """Return a canonical name for a target, by which to compare those of different suites.
+
+    It does not depend on which configuration file names the target.
+    """
     if target in ("", _REFERENCE):
         return "the reference cluster"
     start = config.invocation_params.dir

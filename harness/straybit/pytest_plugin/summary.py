@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def plugin_for(config: pytest.Config) -> object:
-    """Return the plugin for this process."""
+    """Return the pytest plugin that records the run: one for xdist's workers, or the main one."""
     return _WorkerHooks() if hasattr(config, "workerinput") else _SummaryHooks(config)
 
 
@@ -34,17 +34,17 @@ def _selection_of(session: pytest.Session) -> Selection:
 
 
 def _starts_journal(session: pytest.Session) -> bool:
-    """Return whether the collected tests call for a journal before any of them has run.
+    """Return whether to start the run's journal at once, because collected tests use straybit.
 
-    A check collects them again in other processes, which must not touch the journal.
+    `--straybit-check` collects them again in other processes, which must not touch the journal.
     """
     return not is_on(session.config, "check") and _selection_of(session).uses_straybit(session)
 
 
 def _marker(config: pytest.Config) -> Path:
-    """Return the file by which xdist's workers tell the controller that tests use straybit.
+    """Return the file by which xdist's workers tell the main process that tests use straybit.
 
-    The controller knows only the ids of tests, and a worker may crash before its first report.
+    The main process knows only the ids of tests, and a worker may crash before its first report.
     The file has what `Selection` describes.
     """
     return report_folder(config) / f".collected-{config.stash[RUN_ID]}"

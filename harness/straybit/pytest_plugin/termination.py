@@ -16,8 +16,9 @@ from straybit.backends.signals import SAME_REQUEST_S, request_stop
 
 
 class TerminationHandler:
-    """Turns SIGTERM into an interrupt, and lets the signal end the process at `close`.
+    """A handler that turns SIGTERM into an orderly stop of pytest, and then ends the process.
 
+    The process ends at `close`.
     A later SIGTERM ends the process at once. A project's own handler is left alone.
     """
 
@@ -49,7 +50,7 @@ class TerminationHandler:
         return self._received_at is not None
 
     def close(self) -> None:
-        """Remove the handler. If the signal has arrived, this does not return."""
+        """Remove the handler of SIGTERM. If that signal has arrived, this ends the process."""
         self._uninstall()
         if self.was_called:
             with suppress(OSError, ValueError):

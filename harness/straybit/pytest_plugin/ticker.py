@@ -36,7 +36,7 @@ class Ticker:
         self._thread.start()
 
     def close(self) -> None:
-        """Stop the thread."""
+        """Stop the thread that shows what a test is waiting for."""
         self._closed.set()
         self._thread.join()
 

@@ -15,7 +15,7 @@ _REHEARSAL = "rehearse_update"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Deselect the tests with a cluster that rehearse no update.
+    """With `--straybit-update-from`, deselect the cluster tests that do not test an update.
 
     Raises UsageError if no test rehearses one.
     """

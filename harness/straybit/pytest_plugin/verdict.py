@@ -22,7 +22,7 @@ class VerdictReader:
         self._result: RunResult | None = None
 
     def pytest_unconfigure(self, config: pytest.Config) -> None:
-        """Read the run's result from its report, unless that is from an earlier run."""
+        """Read a pytest run's result from straybit's report, unless that is from an earlier run."""
         if RUN_ID not in config.stash:  # an option was refused
             return
         with suppress(OSError):
@@ -31,8 +31,9 @@ class VerdictReader:
                 self._result = result
 
     def judge(self, status: int) -> tuple[int, str]:
-        """Return the exit code after pytest's `status`, and why there is no verdict.
+        """Return the exit code of `straybit test`, and the reason if there is no verdict.
 
+        `status` is pytest's own exit code.
         The reason is empty if there is a verdict, or if the run's summary has said why not.
         """
         result = self._result

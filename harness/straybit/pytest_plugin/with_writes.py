@@ -18,7 +18,7 @@ _FIXTURE = "straybit_clients"
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker `with_writes`."""
+    """Register the pytest marker `with_writes`, for tests that write through the application."""
     purpose = "run this test only if the description has `write`, or there are straybit_clients"
     config.addinivalue_line("markers", f"{MARKER}: {purpose}")
 
@@ -27,7 +27,7 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_pycollect_makeitem(
     collector: pytest.Module | pytest.Class,
 ) -> Generator[None, object, object]:
-    """Leave out the tests marked `with_writes` if the target has no writes.
+    """Do not collect tests marked `with_writes` if nothing writes through the application.
 
     It is as if they were not written yet. Each run names that as not tested.
     """

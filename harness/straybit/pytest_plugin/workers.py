@@ -29,7 +29,7 @@ _REFUSED = "straybit_refused"
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_configure_node(node: Any) -> None:  # noqa: ANN401 - xdist ships no type for it
-    """Tell a worker how tests are distributed, and which application the controller would use."""
+    """Tell an xdist worker how tests are distributed, and the main process's compose project."""
     node.workerinput["straybit_dist"] = node.config.getoption("dist")
     node.workerinput["straybit_project"] = _read_project()
 
@@ -39,7 +39,7 @@ def _read_project() -> list[str]:
 
 
 def refuse_shared_application(item: pytest.Item, target: object) -> None:
-    """Stop the run if `target` is a compose file that another worker may need, too."""
+    """Stop a parallel run if its xdist workers would work in place on one compose application."""
     worker = getattr(item.config, "workerinput", {})
     if worker.get("workercount", 1) < 2:
         return
@@ -88,7 +88,7 @@ def _may_run_elsewhere(item: pytest.Item, dist: str) -> bool:
 
 
 def _identify_target(item: pytest.Item) -> object:
-    """Return the fixture that gives a test its target, with the choice of its parameters."""
+    """Return a key that is equal for tests whose fixtures give them the same target."""
     fixtures = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
     definitions = fixtures.name2fixturedefs.get(_TARGET_FIXTURE) if fixtures else None
     if not definitions:
@@ -99,7 +99,7 @@ def _identify_target(item: pytest.Item) -> object:
 
 
 def _batch_of(item: pytest.Item, dist: str) -> str:
-    """Return what the tests that xdist keeps on one worker have in common."""
+    """Return the key by which xdist keeps tests on one worker, such as their file or group."""
     id_ = item.nodeid
     if dist == "loadfile":
         return id_.partition("::")[0]
@@ -114,7 +114,7 @@ def _batch_of(item: pytest.Item, dist: str) -> str:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Pass a refusal on to the controller."""
+    """Note in a test's report that its xdist worker refused to share an application with others."""
     report = yield
     if _REFUSAL in item.stash:
         vars(report)[_REFUSED] = item.stash[_REFUSAL]
@@ -123,7 +123,7 @@ def pytest_runtest_makereport(
 
 @pytest.hookimpl(tryfirst=True)  # before it counts as an error of the test
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """End the run at the first refusal."""
+    """End the run with a usage error if an xdist worker has refused to share an application."""
     is_from_worker = hasattr(report, "node")
     if is_from_worker and hasattr(report, _REFUSED):
         raise pytest.UsageError(getattr(report, _REFUSED))

@@ -22,9 +22,10 @@ POINTER = 'see "What to change" at the end of this run.'
 
 
 class FixEvidence(msgspec.Struct, frozen=True, kw_only=True):
-    """A failure of the test in `path`, on a copy of the `project` that `target` describes.
+    """What straybit needs to know about a failed test to suggest a fix of the compose files.
 
-    It is not masked.
+    The test is in `path`, and ran on a copy of the `project` that `target` describes.
+    Secrets in it are not masked.
     """
 
     path: str
@@ -35,7 +36,7 @@ class FixEvidence(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def list_causes(finding: Finding | None) -> list[Explanation]:
-    """Return the causes of a failure, and those of its defects."""
+    """Return the causes of a test's failure, including those of the defects that it lists."""
     if finding is None:
         return []
     return [*finding.explanations, *(one for part in finding.defects for one in part.explanations)]
@@ -44,7 +45,10 @@ def list_causes(finding: Finding | None) -> list[Explanation]:
 def export_evidence(
     item: pytest.Item, system: ComposeSystem, failure: BaseException
 ) -> dict[str, Any]:
-    """Return a `FixEvidence` as built-in types, which xdist can send."""
+    """Return the evidence for fixing a failed test, as built-in types that xdist can send.
+
+    They have the form of a `FixEvidence`.
+    """
     original = system.require_copy("A fix").original
     files = [original.description_file.path] if original.description_file else original.files
     evidence = FixEvidence(
@@ -58,8 +62,9 @@ def export_evidence(
 
 
 def hold_back_remedies(failure: BaseException) -> None:
-    """Replace a failure's remedies for the compose files by a pointer to the short answer.
+    """Remove the suggested compose changes from a failure's message, until they have been tried.
 
+    A pointer to the summary at the end of the run takes their place.
     The steps that save the data are left out, too.
     """
     if isinstance(failure, TrialFailed) and failure.advice:

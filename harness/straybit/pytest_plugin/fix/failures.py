@@ -28,13 +28,19 @@ _FAILURE: pytest.StashKey[BaseException] = pytest.StashKey()
 
 
 def may_try_fix(config: pytest.Config) -> bool:
-    """Return whether a fix would be tried. That happens in the summary of the terminal."""
+    """Return whether pytest's options let straybit try a fix for failures on a new copy.
+
+    That happens while pytest prints its terminal summary.
+    """
     is_off = is_on(config, "no-fix") or is_on(config, "check")
     return not (is_off or config.getoption("no_summary", True))
 
 
 class Failures:
-    """A plugin that passes the unmasked evidence of failed tests to the controller."""
+    """A pytest plugin that collects what is needed to suggest a fix for the failed tests.
+
+    It passes that evidence, with secrets unmasked, to pytest-xdist's main process.
+    """
 
     def __init__(self, config: pytest.Config) -> None:
         self._is_worker = hasattr(config, "workerinput")
@@ -42,7 +48,7 @@ class Failures:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # after the advice has been added
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Hold back the remedies of a failure, since they may turn out to lose data."""
+        """Keep untried fixes out of a test's failure message, since they may lose data."""
         __tracebackhide__ = True
         try:
             return (yield)
@@ -58,7 +64,7 @@ class Failures:
     def pytest_runtest_makereport(
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Add the evidence to the last report of a failed test."""
+        """Attach the evidence for a suggested fix to pytest's last report of a failed test."""
         report = yield
         if report.when == "teardown" and SYSTEM in item.stash:
             from straybit.pytest_plugin.fix.evidence import export_evidence  # noqa: PLC0415 - as above
@@ -75,7 +81,7 @@ class Failures:
     def pytest_runtest_logreport(
         self, report: pytest.TestReport
     ) -> Generator[None, object, object]:
-        """Take the evidence out of a report."""
+        """Move the unmasked evidence for a fix out of a test's report, before others see it."""
         if not self._is_worker and _ATTRIBUTE in vars(report):
             self._evidence[report.nodeid] = vars(report).pop(_ATTRIBUTE)
         return (yield)

@@ -24,12 +24,12 @@ _ORDINARY_EVENTS = frozenset({"Reboot", "OrderlyReboot", "DownAndUp"})
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the option that names the plan's folder."""
+    """Add the pytest option for the folder that describes the fix to try in this run."""
     parser.addoption(OPTION, type=Path)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the hooks."""
+    """Register the pytest hooks that apply a suggested fix to each copy before its test."""
     folder = PlanFolder(config.getoption(OPTION))
     config.pluginmanager.register(_Hooks(config, folder))
 
@@ -44,7 +44,10 @@ class _Hooks:
 
     @pytest.hookimpl(tryfirst=True)  # before pytest's own, which runs the test for the last time
     def pytest_runtest_call(self, item: pytest.Function) -> None:
-        """Apply the fix unless the copy has it, and run a test of a race several times."""
+        """Apply the suggested fix to a test's copy before the test, unless the copy has it.
+
+        Run a test several times if it has failed because of a race.
+        """
         trials, system = _system_of(item)
         if system.require_copy("A fix").lacks_patch:
             cluster = item.funcargs["cluster"]
@@ -67,7 +70,7 @@ class _Hooks:
     def pytest_runtest_makereport(
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Let the next test have the copy, if that is unharmed."""
+        """Let the next test reuse the copy with the suggested fix, if that copy is unharmed."""
         report = yield
         if report.when == "call" and report.passed:
             _keep_unharmed_copy(*_system_of(item))
@@ -75,7 +78,7 @@ class _Hooks:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
-        """End the run as soon as the fix cannot be offered."""
+        """End the run that tries a suggested fix as soon as that is not shown to be safe."""
         result = yield
         if self._move is None or not self._move.is_safe:
             item.session.shouldfail = "the fix is not shown to be safe"

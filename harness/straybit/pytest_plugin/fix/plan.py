@@ -18,7 +18,10 @@ OPTION = "--straybit-patched"
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """The fix to apply to each copy, and how often the test of each id must pass."""
+    """Instructions for the pytest run that tries a suggested fix on copies of the application.
+
+    `runs` says how often each test, given by its id, must pass.
+    """
 
     patch: PatchedFiles
     fix: Fix
@@ -32,30 +35,33 @@ _MOVES = msgspec.json.Decoder(Move)
 
 @dataclass(frozen=True)
 class PlanFolder:
-    """A private folder with a `Plan`, and with what has come of it. Methods raise OSError."""
+    """A private folder through which pytest talks to the second run that tries a fix.
+
+    It has that run's `Plan`, and its results. Methods raise OSError.
+    """
 
     path: Path
 
     @property
     def report(self) -> Path:
-        """The folder for the report of the second run."""
+        """The folder for the report of the pytest run that tries a suggested fix."""
         return self.path / "report"
 
     def write_plan(self, plan: Plan) -> None:
-        """Store the plan."""
+        """Store the instructions for the pytest run that tries a suggested fix."""
         (self.path / "plan.json").write_bytes(msgspec.json.encode(plan))
 
     def read_plan(self) -> Plan:
-        """Return the stored plan."""
+        """Read the instructions for the pytest run that tries a suggested fix."""
         return _PLANS.decode((self.path / "plan.json").read_bytes())
 
     def add_move(self, move: Move) -> None:
-        """Store what the fix has done to one copy."""
+        """Store what a suggested fix has done to the data of one copy of the application."""
         with (self.path / "moves.ndjson").open("ab") as file:
             file.write(msgspec.json.encode(move) + b"\n")
 
     def read_moves(self) -> list[Move]:
-        """Return what the fix has done to each copy so far."""
+        """Return what a suggested fix has done to the data of each copy so far."""
         with suppress(FileNotFoundError):
             whole_lines, _, _ = (self.path / "moves.ndjson").read_bytes().rpartition(b"\n")
             return _MOVES.decode_lines(whole_lines)

@@ -37,7 +37,7 @@ _RACES = frozenset({CauseKind.STARTS_TOO_EARLY, CauseKind.STARTS_BEFORE_OWNER})
 
 
 class Proposal:
-    """The fix for those `tests` of a run that have failed on copies of one application."""
+    """One fix of the compose files for all tests of a run that failed on the same application."""
 
     def __init__(self, config: pytest.Config, tests: Sequence[SuiteTest]) -> None:
         self._config = config
@@ -49,7 +49,10 @@ class Proposal:
         """The changes that the failures call for. It is empty if none changes a compose file."""
 
     def try_out(self) -> TriedFix:
-        """Try the fix, and save its files if it is offered. Ctrl-C ends that without a verdict."""
+        """Try the suggested fix on a copy, and save its patch and script if it proves good.
+
+        Ctrl-C ends that without a verdict.
+        """
         began = time.monotonic()
         try:
             remove_offer()
@@ -113,7 +116,10 @@ class Proposal:
 
 
 def _read_evidence(config: pytest.Config, tests: Sequence[SuiteTest]) -> dict[str, FixEvidence]:
-    """Return the failed tests' evidence, for the first application with a change to make."""
+    """Return the evidence for a fix from each failed test, by the test's id.
+
+    Only the first application whose failures call for a change of its compose files counts.
+    """
     exported = config.stash[EVIDENCE]
     failed = [test.id for test in tests if test.status == FAILED and test.id in exported]
     evidence = {test: msgspec.convert(exported[test], FixEvidence) for test in failed}
@@ -130,7 +136,7 @@ def _unmask(test: SuiteTest, evidence: Mapping[str, FixEvidence]) -> SuiteTest:
 
 
 def _list_mended(test: SuiteTest, fix: Fix) -> list[Explanation]:
-    """Return the causes of a failure for which a fix has a change."""
+    """Return those causes of a test's failure that a suggested fix addresses."""
     causes = list_causes(finding_of(test))
     return [cause for cause in causes if any(change in fix.changes for change in cause.changes)]
 
@@ -140,7 +146,10 @@ def _count_runs(causes: Sequence[Explanation]) -> int:
 
 
 def _write_files(offer: Offer, folder: Path) -> Iterator[tuple[str, str]]:
-    """Write each patched file, and yield the path of the user's own with that of the new one."""
+    """Write the compose files with a suggested fix into a folder.
+
+    For each, yield the path of the user's own file and that of the patched one.
+    """
     for number, (name, content) in enumerate(offer.patch.files.items()):
         path = folder / f"{number}-{Path(name).name}"
         path.write_bytes(content)
@@ -148,7 +157,7 @@ def _write_files(offer: Offer, folder: Path) -> Iterator[tuple[str, str]]:
 
 
 def _choose_move(second: SecondRun) -> Move:
-    """Return the worst result that the fix has had on any copy.
+    """Return the worst effect that a suggested fix has had on the data of any copy.
 
     If there is none, the reason for the missing verdict is that of the first test.
     """
@@ -161,9 +170,9 @@ def _choose_move(second: SecondRun) -> Move:
 def _judge(
     id: str, test: SuiteTest | None, causes: Sequence[Explanation], runs: int
 ) -> RepeatedTest:
-    """Return how a failed test has fared in the second run, with the fix.
+    """Return the result of running a failed test again with the suggested fix.
 
-    Causes are compared by their kinds, since the rest of the second run's is masked.
+    Its causes are compared by their kinds, since the rest is masked in that run's report.
     """
     if test is None or test.status == NOT_RUN:
         return RepeatedTest(id=id, status=NOT_RUN, runs=runs, reason="it has not run again.")

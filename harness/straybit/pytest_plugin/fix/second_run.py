@@ -26,9 +26,9 @@ _PLUGIN = "straybit.pytest_plugin.fix.patched"
 
 @dataclass(frozen=True, kw_only=True)
 class SecondRun:
-    """The results of the second run: what the fix has done to each copy, and the `tests`.
+    """The results of the extra pytest run that tries a suggested fix.
 
-    `last_line` is the last one that pytest printed.
+    They are the fix's effect on each copy, the `tests`, and the `last_line` that pytest printed.
     """
 
     moves: Sequence[Move]
@@ -37,8 +37,9 @@ class SecondRun:
 
 
 def run_again(config: pytest.Config, folder: PlanFolder, tests: Sequence[str]) -> SecondRun:
-    """Run the `tests`, which are arguments of pytest. Raises OSError.
+    """Run failed tests again in a new pytest process, with a suggested fix applied.
 
+    `tests` are arguments of pytest. Raises OSError.
     After KeyboardInterrupt, it stops the run, and waits until that has removed its copies.
     """
     log = folder.path / "output.txt"
@@ -78,7 +79,7 @@ def _follow(process: subprocess.Popen[bytes], folder: PlanFolder) -> None:
 
 
 def _list_options(config: pytest.Config, folder: PlanFolder) -> Iterator[str]:
-    """Yield the options of the second run of pytest.
+    """Yield the command-line options of the extra pytest run that tries a suggested fix.
 
     Later options win, so that run writes none of the files that the first one has written.
     """

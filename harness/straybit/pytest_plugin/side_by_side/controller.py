@@ -29,10 +29,10 @@ CLEANUP_TIMEOUT_S = 120.0
 
 
 class Controller:
-    """The plugin in xdist's controller that gives the workers their tests and their seed.
+    """The plugin in pytest-xdist's main process that hands out tests to the workers.
 
-    `cores` have set the number of workers, and are None if the user has chosen it. `cores` have set
-    the number of workers; None if the user has chosen it.
+    It also passes on the snapshot (the seed) from which the workers make their copies.
+    `cores` have set the number of workers, and are None if the user has chosen it.
 
     Each worker's messages arrive in a thread of its own. `lock` guards all members.
     """
@@ -55,7 +55,7 @@ class Controller:
     # -- hooks -------------------------------------------------------------------------------------
 
     def pytest_sessionstart(self, session: pytest.Session) -> None:
-        """Open the display, before xdist starts the workers."""
+        """Set up the terminal display of the workers' progress, before xdist starts them."""
         self._session = session
         self._display = None
         if self._config.pluginmanager.has_plugin("terminalreporter"):
@@ -63,7 +63,7 @@ class Controller:
             self._config.pluginmanager.register(self._display)
 
     def pytest_configure_node(self, node: WorkerController) -> None:
-        """Give a worker its channel."""
+        """Give a pytest-xdist worker a channel for messages to and from the main process."""
         name, channel = node.gateway.id, node.gateway.newchannel()
         with self.lock:
             self._nodes[name], self._channels[name] = node, channel
@@ -75,12 +75,12 @@ class Controller:
         node.workerinput[keys.IS_LIVE] = bool(self._display and self._display.is_live)
 
     def pytest_xdist_make_scheduler(self, config: pytest.Config, log: Any) -> SideBySide:  # noqa: ANN401 - xdist's own
-        """Replace xdist's scheduler."""
+        """Replace pytest-xdist's scheduler with straybit's own."""
         return SideBySide(config, log, self)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
-        """Let `-x` and a usage error end the run as they would without workers."""
+        """Make `-x` and usage errors end a parallel pytest run as they would a serial one."""
         try:
             result = yield
         except Interrupted:
@@ -92,12 +92,15 @@ class Controller:
         return result
 
     def pytest_testnodeready(self, node: WorkerController) -> None:
-        """Note that a worker has started."""
+        """Record that a pytest-xdist worker has started."""
         with self.lock:
             self._started.add(node.gateway.id)
 
     def pytest_testnodedown(self, node: WorkerController) -> None:
-        """Forget a worker that could not start. Give out no test after one has stopped the run."""
+        """Handle the exit of a pytest-xdist worker.
+
+        Forget one that could not start. If one has stopped the run, hand out no further test.
+        """
         output = vars(node).get("workeroutput", {})
         with self.lock:
             if node.gateway.id not in self._started:  # it has no copy, and never says `Finished`
@@ -107,7 +110,7 @@ class Controller:
 
     @pytest.hookimpl(tryfirst=True)  # before xdist kills the workers
     def pytest_sessionfinish(self) -> None:
-        """Stop any worker that still runs, and wait until it has cleaned up."""
+        """Stop any pytest-xdist worker that still runs, and wait until it has cleaned up."""
         with self.lock, suppress(KeyboardInterrupt):
             self.rota.withdraw()
             for name in list(self._channels):
@@ -173,7 +176,10 @@ class Controller:
             self._show(name, Line(f"straybit: Running only {tests} at a time, since {reason}."))
 
     def advance(self) -> None:
-        """Let those workers go on whose turn has come. The caller must hold the lock."""
+        """Tell the waiting pytest-xdist workers whose turn has come to run their tests.
+
+        Call this only while holding `lock`.
+        """
         for name in self.rota.admit():
             with suppress(OSError):  # xdist reports its death
                 self._nodes[name].send_runtest_some(self.rota.order)
@@ -191,9 +197,9 @@ class Controller:
 
 
 class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
-    """The scheduler that lets xdist follow the rota.
+    """A scheduler for pytest-xdist that leaves the assignment of tests to straybit's `Rota`.
 
-    Only the collections of the workers are left to the base class.
+    The base class only handles the workers' collection of tests.
     """
 
     collection: list[str] | None
@@ -206,16 +212,16 @@ class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
 
     @property
     def has_pending(self) -> bool:
-        """Whether any test still needs a worker."""
+        """Whether any test has yet to be given to a pytest-xdist worker."""
         return self._rota.has_unclaimed
 
     @property
     def tests_finished(self) -> bool:
-        """Whether the workers that were never admitted may exit."""
+        """Whether all tests were handed out, so that unused pytest-xdist workers may exit."""
         return self.collection_is_completed and not self.has_pending
 
     def schedule(self) -> None:
-        """Take the workers that have collected their tests since the last call."""
+        """Queue the pytest-xdist workers that have finished collecting, so that they get tests."""
         with self._controller.lock:
             if self.collection is None:
                 if not self._check_nodes_have_same_collection():
@@ -231,17 +237,20 @@ class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
     def mark_test_complete(
         self, node: WorkerController, item_index: int, duration: float = 0
     ) -> None:
-        """Do nothing, since xdist also says that of the tests that a worker passes over."""
+        """Ignore pytest-xdist's notice that a worker has completed a test.
+
+        xdist also says that of the tests that a worker leaves to others.
+        """
 
     def mark_test_pending(self, item: str) -> None:
-        """Repeat a test whose worker has crashed, if a plugin asks for that."""
+        """Queue a test again after its pytest-xdist worker has crashed, if a plugin asks for it."""
         assert self.collection is not None
         with self._controller.lock:
             self._rota.offer_again(self.collection.index(item))
             self._controller.advance()
 
     def remove_node(self, node: WorkerController) -> str | None:
-        """Return the test that a worker was running when it exited, if any."""
+        """Forget a pytest-xdist worker that has exited; return the test it was running, if any."""
         del self.node2pending[node]
         with self._controller.lock:
             test = self._rota.remove(node.gateway.id)

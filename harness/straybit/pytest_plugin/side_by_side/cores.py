@@ -20,18 +20,18 @@ SAMPLE_S = 0.3
 
 @dataclass(frozen=True, kw_only=True)
 class Cores:
-    """The `total` of cores that copies could use, and how many other programs keep `busy`."""
+    """The number of CPU cores that copies of the application could use, and how many are busy."""
 
     total: int
     busy: float = 0.0
 
     @property
     def workers(self) -> int:
-        """How many copies the idle cores can serve."""
+        """How many tests, each on its own copy, the idle CPU cores can run in parallel."""
         return _count_workers(self.total - self.busy)
 
     def describe_load(self) -> str:
-        """Return a clause if other programs cost a worker, and else an empty string."""
+        """Return a clause if load from other programs reduces the parallel tests; or ""."""
         if self.workers == _count_workers(self.total):
             return ""
         return f"other programs keep {self.busy:.1f} of {self.total} cores busy. -n overrides that"
@@ -42,9 +42,9 @@ def _count_workers(cores: float) -> int:
 
 
 def measure_cores() -> Cores | None:
-    """Return the cores that copies could use and their load, or None without an engine.
+    """Measure how many CPU cores parallel tests could use, and how many of them are busy.
 
-    Call this before the run puts its own load on the machine.
+    Return None without a Docker engine. Call this before the run puts its own load on the machine.
     """
     try:
         engine_cores = int(ask_docker(["info", "--format={{.NCPU}}"]))

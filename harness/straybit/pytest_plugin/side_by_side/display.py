@@ -13,7 +13,7 @@ from straybit.report.console.status import Status
 
 
 class Display:
-    """A plugin that shows the lines and the status of each worker on the terminal.
+    """A plugin that shows the output and the status of each xdist worker on the terminal.
 
     Any thread may call `show`, which never writes while pytest does.
     """
@@ -27,11 +27,11 @@ class Display:
 
     @property
     def is_live(self) -> bool:
-        """Whether the display shows a status for each worker."""
+        """Whether the terminal shows a changing status line for each pytest-xdist worker."""
         return self._screen.is_live
 
     def show(self, worker: str, message: Shown) -> None:
-        """Print a line, or change the worker's status."""
+        """Print a line from a pytest-xdist worker, or update that worker's status line."""
         with self._lock:
             if self._is_closed:
                 return
@@ -50,14 +50,14 @@ class Display:
             self._screen.write_line(line.text)
 
     def close(self) -> None:
-        """Erase the statuses, and show nothing more."""
+        """Erase the workers' status lines from the terminal, and show nothing more."""
         with self._lock:
             self._is_closed = True
             self._screen.close()
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_logreport(self) -> Generator[None, object, object]:
-        """Erase the statuses while pytest writes to the terminal."""
+        """Erase the workers' status lines while pytest itself writes to the terminal."""
         with self._lock:
             self._screen.show_status()
             return (yield)

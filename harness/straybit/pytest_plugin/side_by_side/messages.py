@@ -17,40 +17,47 @@ class _Message(msgspec.Struct, frozen=True, tag=True):
 
 
 class Collected(_Message, frozen=True):
-    """A worker has collected the tests. `long` has the numbers of those that take long."""
+    """An xdist worker's message that it has collected the tests.
+
+    `long` has the numbers of those that take long.
+    """
 
     long: list[int]
 
 
 class UsageErrors(_Message, frozen=True):
-    """A worker has collected no tests, for these `reasons`, such as a misspelt name."""
+    """An xdist worker's message on why it collected no tests, such as a misspelt name."""
 
     reasons: list[str]
 
 
 class Claim(_Message, frozen=True):
-    """A worker asks for its next test."""
+    """An xdist worker's request to the main process for the next test to run."""
 
 
 class TestEnded(_Message, frozen=True):
-    """All reports of the worker's test have been sent."""
+    """An xdist worker's message that its test has ended, and all reports of it were sent."""
 
     stops_run: bool
     """Whether no other test may begin, as with `-x`. The reports may arrive later than this."""
 
 
 class AwaitOthers(_Message, frozen=True):
-    """A worker asks to go on once no other test runs."""
+    """An xdist worker's request to be told when no other test runs, so its own can run alone."""
 
 
 class FindSeed(_Message, frozen=True):
-    """A worker asks for the seed that another one has shared."""
+    """An xdist worker's request for the snapshot of the application that another has shared.
+
+    Copies are made from that snapshot, which is called the seed.
+    """
 
 
 class ShareSeed(_Message, frozen=True):
-    """A worker shares the seed of a copy that works.
+    """An xdist worker's message that shares the snapshot from which it made a working copy.
 
-    The reply means that the controller has taken on the removal of that seed.
+    That snapshot of the application's files is called the seed.
+    The reply means that the main process will delete it at the end of the run.
     """
 
     handover: Handover
@@ -58,14 +65,17 @@ class ShareSeed(_Message, frozen=True):
 
 
 class Line(_Message, frozen=True):
-    """A line to print. Of an announcement, one worker's is enough."""
+    """A line that an xdist worker asks the main process to print.
+
+    An announcement that several workers send is printed for only one of them.
+    """
 
     text: str
     is_announcement: bool = False
 
 
 class Waiting(_Message, frozen=True):
-    """The status of a worker's test; see `Status`."""
+    """An xdist worker's message on what its test is waiting for; see `Status`."""
 
     test: str
     activity: str
@@ -74,25 +84,28 @@ class Waiting(_Message, frozen=True):
 
 
 class Idle(_Message, frozen=True):
-    """The worker has no status any more."""
+    """An xdist worker's message that its status line can be removed from the terminal."""
 
 
 class Finished(_Message, frozen=True):
-    """The worker has removed its copies."""
+    """An xdist worker's last message, which says that it has removed its copies."""
 
 
 # -- from the controller ---------------------------------------------------------------------------
 
 
 class Reply(_Message, frozen=True):
-    """The controller's answer to a worker, with the test or the seed that it asked for."""
+    """The reply of xdist's main process to a worker's request.
+
+    It has the next test, or the shared snapshot of the application, if the worker asked for that.
+    """
 
     test: int | None = None
     handover: Handover | None = None
 
 
 class Stop(_Message, frozen=True):
-    """The controller tells a worker to stop, because the run was interrupted."""
+    """A message from xdist's main process that tells a worker to stop an interrupted run."""
 
 
 Shown = Line | Waiting | Idle

@@ -25,15 +25,18 @@ class _Worker:
 
 
 def order_tests(count: int, long: Collection[int]) -> list[int]:
-    """Put the `long` tests early, so that they do not end late; but begin with quick verdicts."""
+    """Return the order in which to run parallel tests: a few quick ones, the long ones, the rest.
+
+    That gives early verdicts, and keeps the `long` tests from ending late.
+    """
     quick = [test for test in range(count) if test not in long]
     return [*quick[:QUICK_FIRST], *sorted(long), *quick[QUICK_FIRST:]]
 
 
 class Rota:
-    """Decides which worker runs which test. At most `places` workers run tests at a time.
+    """Decides which pytest-xdist worker runs which test, and how many run at a time.
 
-    Tests are numbers, and workers are names.
+    At most `places` workers run tests at a time. Tests are numbers, and workers are names.
     """
 
     def __init__(self) -> None:
@@ -48,20 +51,20 @@ class Rota:
 
     @property
     def has_unclaimed(self) -> bool:
-        """Whether any test still needs a worker."""
+        """Whether any test has yet to be given to a pytest-xdist worker."""
         return bool(self._unclaimed)
 
     def begin(self, order: list[int]) -> None:
-        """Offer these tests to the workers, in this order."""
+        """Set the tests that the pytest-xdist workers will be given, and their order."""
         self.order = order
         self._unclaimed = list(range(len(order)))
 
     def add(self, name: str) -> None:
-        """Let a worker wait for its admission."""
+        """Put a pytest-xdist worker into the queue of those that wait to start running tests."""
         self._queued.append(name)
 
     def admit(self) -> Iterator[str]:
-        """Yield the workers that may begin now."""
+        """Yield the queued pytest-xdist workers that may start running tests now."""
         while self._queued and self._unclaimed and not self._alone:
             if sum(not worker.is_done for worker in self._admitted.values()) >= self.places:
                 return
@@ -70,7 +73,7 @@ class Rota:
             yield name
 
     def claim(self, name: str) -> int | None:
-        """Return a worker's next test, or None if it has had its last."""
+        """Assign the next test to a pytest-xdist worker, and return it; None if none is left."""
         worker = self._admitted[name]
         position = next((one for one in self._unclaimed if one > worker.position), None)
         if position is None:
@@ -82,26 +85,26 @@ class Rota:
         return worker.tests[-1]
 
     def end_test(self, name: str) -> None:
-        """Note that a worker's test has ended."""
+        """Record that a pytest-xdist worker has finished its current test."""
         self._admitted[name].tests.popleft()
         if self._alone == name:
             self._alone = ""
 
     def offer_again(self, test: int) -> None:
-        """Let another worker claim a test."""
+        """Put a test back into the queue, so that another pytest-xdist worker can run it."""
         self._unclaimed = sorted([*self._unclaimed, self.order.index(test)])
 
     def withdraw(self) -> None:
-        """Give out no further test."""
+        """Drop all tests that have not been given to a pytest-xdist worker yet."""
         self._unclaimed.clear()
 
     def leave(self, name: str) -> None:
-        """Note that a worker runs nothing more, even if it has not asked for every test."""
+        """Record that a pytest-xdist worker will run no more tests, even if some are left."""
         if name in self._admitted:
             self._admitted[name].has_left = True
 
     def remove(self, name: str) -> int | None:
-        """Forget a worker that has exited. Return the test that it was running, if any."""
+        """Forget a pytest-xdist worker that has exited; return the test it was running, if any."""
         for queue in (self._queued, self._waiting):
             if name in queue:
                 queue.remove(name)
@@ -115,13 +118,13 @@ class Rota:
     # -- alone -------------------------------------------------------------------------------------
 
     def wait_for_others(self, name: str) -> None:
-        """Note that a worker's test stands still until it can go on alone."""
+        """Record that a pytest-xdist worker has paused its test until no other test runs."""
         self._waiting.append(name)
 
     def choose_alone(self) -> str:
-        """Return the waiting worker that may now go on alone, or an empty string.
+        """Return the paused pytest-xdist worker that may now run its test alone, or "".
 
-        The others go first, as long as they can.
+        The other workers go first, for as long as they have tests.
         """
         others = (one for name, one in self._admitted.items() if name not in self._waiting)
         if not self._waiting or not all(worker.is_done for worker in others):

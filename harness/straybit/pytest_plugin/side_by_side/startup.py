@@ -20,7 +20,10 @@ _NEED_ONE_PROCESS = ("usepdb", "trace", "setupshow", "stepwise", "stepwise_skip"
 
 
 def choose_workers(config: pytest.Config) -> None:
-    """Set xdist's options if the tests run on copies. Call it before xdist reads them."""
+    """Choose the number of pytest-xdist workers, if the tests run on copies.
+
+    Call this before xdist reads its options.
+    """
     if not (_may_distribute(config) and _names_copy(config)):
         return
     from straybit.pytest_plugin.side_by_side.controller import Controller  # noqa: PLC0415 - only for copies
@@ -36,7 +39,7 @@ def choose_workers(config: pytest.Config) -> None:
 
 
 def register_worker(config: pytest.Config) -> None:
-    """Let this process take turns with others, if it is a worker of such a run."""
+    """Register the plugin that asks for tests, if this is a worker of straybit's parallel run."""
     if CHANNEL in getattr(config, "workerinput", {}):
         from straybit.pytest_plugin.side_by_side.worker import Worker  # noqa: PLC0415 - as above
 

@@ -27,7 +27,7 @@ WORKER: pytest.StashKey[Worker] = pytest.StashKey()
 
 
 class Worker:
-    """The plugin in an xdist worker that runs the tests which the controller gives it.
+    """The plugin in a pytest-xdist worker that runs the tests which the main process assigns.
 
     It is also the `SeedKeeper` of its process.
     """
@@ -51,7 +51,7 @@ class Worker:
         )
 
     def send(self, message: messages.FromWorker) -> None:
-        """Send a message that needs no reply."""
+        """Send a message that needs no reply from this worker to pytest-xdist's main process."""
         with suppress(OSError):  # the controller is gone, which stops this process
             self._channel.send(messages.encode(message))
 
@@ -69,28 +69,37 @@ class Worker:
     # -- what a test may ask for -------------------------------------------------------------------
 
     def await_others(self) -> None:
-        """Wait until no other test runs. None begins before this one has ended."""
+        """Wait until no test runs in any other pytest-xdist worker.
+
+        No other test then begins before this worker's has ended.
+        """
         with waiting_for("the other tests to end"):
             self._ask(messages.AwaitOthers())
 
     def find_seed(self) -> Handover | None:
-        """Ask the controller for the seed that a worker has shared, if any."""
+        """Ask xdist's main process for a snapshot of the application to make copies from.
+
+        Return None if no worker has shared one yet.
+        """
         return self._ask(messages.FindSeed()).handover
 
     def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
-        """Give a seed to the controller, and return once it has taken on its removal."""
+        """Share the snapshot from which copies are made with pytest-xdist's main process.
+
+        Return once that process has taken over the duty to delete it.
+        """
         self._ask(messages.ShareSeed(handover, footprint))
 
     # -- hooks -------------------------------------------------------------------------------------
 
     def pytest_sessionstart(self) -> None:
-        """Stop in order when the controller says so, or dies."""
+        """Make this worker stop cleanly when pytest-xdist's main process says so, or dies."""
         self._signals.enter_context(raise_on_termination())
         self._channel.setcallback(self._receive, endmarker=messages.encode(messages.Stop()))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection(self) -> Generator[None, object, object]:
-        """Pass a usage error on to the controller, since xdist drops it."""
+        """Send a usage error from this worker to the main process, since xdist drops it."""
         try:
             return (yield)
         except pytest.UsageError as error:
@@ -99,7 +108,7 @@ class Worker:
 
     @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        """Tell the controller which tests have a storm, and should therefore begin early."""
+        """Tell xdist's main process which tests have a storm, and should therefore begin early."""
         self.has_company &= len(session.items) > 1
         storms = [number for number, item in enumerate(session.items) if uses_fault(item, Storm)]
         self.send(messages.Collected(storms))
@@ -115,7 +124,7 @@ class Worker:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> bool | None:
-        """Pass over the tests of other workers."""
+        """Skip a test in this pytest-xdist worker unless the main process has assigned it here."""
         if item is not self._next_test(item.session):
             return True
         self._has_claimed = False
@@ -124,7 +133,7 @@ class Worker:
 
     @pytest.hookimpl(wrapper=True, specname="pytest_runtest_protocol")
     def pytest_end_test(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Tell the controller when a test that this worker has run has ended."""
+        """Tell pytest-xdist's main process when a test that this worker has run has ended."""
         self._is_running = False
         result = yield
         if self._is_running:
@@ -136,7 +145,10 @@ class Worker:
     def pytest_runtest_teardown(
         self, item: pytest.Item, nextitem: object
     ) -> Generator[None, object, object]:
-        """Also tear down the fixtures that the test which really comes next does not share."""
+        """After a test, tear down the fixtures that this worker's next test does not share.
+
+        That need not be the test which pytest takes for the next one.
+        """
         try:
             return (yield)
         finally:
@@ -145,7 +157,7 @@ class Worker:
 
     @pytest.hookimpl(wrapper=True, trylast=True)  # before xdist tells the controller
     def pytest_sessionfinish(self) -> Generator[None, object, object]:
-        """Tell the controller when all copies of this worker are gone."""
+        """Tell pytest-xdist's main process when this worker has removed all its copies."""
         self._is_finishing = True
         try:
             return (yield)
@@ -157,7 +169,10 @@ class Worker:
 
 
 class _RemoteScreen:
-    """An `AnyScreen` that sends its lines and its status to the controller."""
+    """An xdist worker's stand-in for the terminal, which sends all output to the main process.
+
+    This implements `AnyScreen`.
+    """
 
     def __init__(self, worker: Worker, test: str, *, is_live: bool) -> None:
         self._worker = worker
