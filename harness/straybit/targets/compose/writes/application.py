@@ -50,9 +50,9 @@ NO_WRITES = "What your application acknowledges: use it once with `straybit reco
 
 
 class ApplicationWrites:
-    """Learns where the application's writes go, and explains where a trial has lost them.
+    """Learns where an application stores what is written through it, and explains any lost writes.
 
-    It keeps the `Way` of each store that stands for the application.
+    It keeps a `Way` for each workload that writes through the application.
     """
 
     def __init__(self, services: ComposeServices, tracker: IdTracker, edits: AdvisedEdits) -> None:
@@ -70,7 +70,10 @@ class ApplicationWrites:
     # -- without a fault ---------------------------------------------------------------------------
 
     def learn(self, store: Store) -> None:
-        """Try a store, and see where its ids go. Raises TargetError and BackendError."""
+        """Write through the application without a fault, and learn where it stores the data.
+
+        `store` is the application as the workload sees it. Raises TargetError and BackendError.
+        """
         tracker = self._tracker
         survey = ApplicationSurvey(store, LIVE)
         before = tracker.take_censuses()
@@ -101,7 +104,7 @@ class ApplicationWrites:
     def _find_files(
         self, survey: ApplicationSurvey, before: Mapping[str, Census]
     ) -> Iterator[KeptFile]:
-        """Yield the files and folders in which the application keeps the survey's writes.
+        """Yield the files and folders in which the application has stored some test writes.
 
         One more write shows how each of the changed files is written.
         """
@@ -122,16 +125,22 @@ class ApplicationWrites:
                 yield from find_kept_files(name, census, traits[name])
 
     def describe_gaps(self) -> list[str]:
-        """Return a line if a whole application is tested without any write through it."""
+        """Return a warning if the application's own data is tested, but nothing writes to it."""
         return [NO_WRITES] if self._services.description.own_data and not self._ways else []
 
     @property
     def links(self) -> set[tuple[str, str]]:
-        """Each service with each store that it is known to use for a write or its read."""
+        """The pairs of a service and a store that a write through the application is known to use.
+
+        Reading the write back counts, too.
+        """
         return {(hop.service, hop.store) for way in self._ways.values() for hop in way.hops}
 
     def why_unwritten(self, service: str) -> str:
-        """Return a line unless the writes change a file in a volume of a service."""
+        """Return a message if no write through the application reaches a service's volumes.
+
+        Otherwise, return an empty string.
+        """
         details = self._services.details
         for file in (one for way in self._ways.values() for one in way.files):
             mounts = (
@@ -147,7 +156,7 @@ class ApplicationWrites:
     # -- in a trial --------------------------------------------------------------------------------
 
     def begin_trial(self) -> None:
-        """Start recording where writes go in a new trial, and measure the files that keep them.
+        """Start recording where a new trial's writes go, and note the sizes of their files.
 
         Raises BackendError and ProxyError.
         """
@@ -162,13 +171,13 @@ class ApplicationWrites:
         return [file for way in self._ways.values() for file in way.files]
 
     def matters(self, container: str, path: str) -> bool:
-        """Return whether a file is known to keep writes."""
+        """Return whether the application is known to store its writes in a container's file."""
         return any(one.container == container and one.covers(path) for one in self._files)
 
     def _find_held(self, way: Way, keys: Collection[str]) -> dict[str, str]:
-        """Return a line for each key that is still waiting, such as in a queue.
+        """Return a message for each write that is still waiting to be processed, as in a queue.
 
-        An id waits if it is in a place where finished ones do not stay.
+        A write is waiting if its id is in a place where finished writes do not stay.
         """
         held = {}
         with suppress(BackendError):
@@ -181,7 +190,7 @@ class ApplicationWrites:
     # -- after a failure ---------------------------------------------------------------------------
 
     def trace(self, history: TrialHistory) -> WriteTrace:
-        """Return where each store has lost writes, as far as the application still shows it."""
+        """Return where in the application a trial's writes were lost, as far as that shows."""
         by_store = {}
         for log in store_logs(history):
             ledger = check_ledger(log)
@@ -207,7 +216,7 @@ class ApplicationWrites:
                 yield f"Lost{in_store(store)}: {cause.evidence}"
 
     def _has_celery_worker(self, store: str) -> bool:
-        """Return whether the service that gets the jobs of a store's writes runs Celery."""
+        """Return whether the worker that processes an application's writes runs Celery."""
         delivery = self._ways[store].delivery
         return delivery is not None and self._services.runs(delivery.service, "celeryd?")
 

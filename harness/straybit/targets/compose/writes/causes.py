@@ -19,7 +19,10 @@ from straybit_faults.disk.private.protocol import FileLoss
 
 @dataclass(frozen=True, kw_only=True)
 class LostWrites:
-    """The evidence on the `keys` that one pair of commands no longer shows after a trial."""
+    """The evidence on writes through the application that can no longer be read after a trial.
+
+    `keys` identify those writes, and `way` is where a write goes without a fault.
+    """
 
     keys: Sequence[str]
     way: Way
@@ -47,7 +50,7 @@ class LostWrites:
     suggest_volumes: SuggestVolumes = suggest_volumes
 
     def diagnose(self) -> Cause | None:
-        """Return the first cause that the evidence shows.
+        """Return the first likely cause that the evidence shows for an application's lost writes.
 
         It has no remedy if it only follows from a loss in a store, which gets its own.
         """
@@ -58,7 +61,10 @@ class LostWrites:
 
     @property
     def _row(self) -> Holder | None:
-        """The usual place of a write, such as a table, that still has most of the lost keys."""
+        """The table or similar place that still has most of the writes that reads no longer show.
+
+        Only a place in which writes normally end up counts.
+        """
         counts = Counter(one for key in self.keys for one in self.holders.get(key, ()))
         usual = (one for one, count in counts.most_common() if count > len(self.keys) / 2)
         return next((one for one in usual if one in self.way.holders), None)
@@ -87,9 +93,9 @@ class LostWrites:
         )
 
     def _unsynced_file(self, kept: KeptFile, loss: FileLoss) -> Cause:
-        """Return the cause for a file that has lost unsynced data.
+        """Return the likely cause for a file that has lost data which was not synced to disk.
 
-        The way in which the file is written decides whether a sync would be enough.
+        How the application writes that file decides whether an fsync would be enough.
         """
         file = _path_of(kept)
         if kept.role is FileRole.RENAMED and loss.is_empty:  # its content was not synced
@@ -103,7 +109,7 @@ class LostWrites:
         return writes.unsynced_append(file)
 
     def _rewritten(self) -> Cause | None:
-        """Return the cause if a file that is overwritten in place has lost its content.
+        """Return the likely cause if a file that the application overwrites has lost its content.
 
         A file that has lost its old content may have grown again since.
         """

@@ -14,7 +14,11 @@ from collections.abc import Collection
 
 
 class EditHistory:
-    """The edits of one value, which are sent one at a time. `shown` are the keys on its page."""
+    """Tracks successive edits of one value in an application, to tell which of them were kept.
+
+    The edits are sent one at a time. `shown` always has the keys of the edits that the value's web
+    page shows.
+    """
 
     def __init__(self) -> None:
         self._next_rank = itertools.count(1)
@@ -26,23 +30,23 @@ class EditHistory:
         """Each edit that was missing when another was sent, with the rank of that other."""
 
     def send(self, key: str, *, shown: Collection[str]) -> None:
-        """Note an edit that is about to replace what the page has just shown."""
+        """Record an edit of a value just before it is sent, given what its web page now shows."""
         missing = self._find_missing(shown)
         rank = self._ranks[key] = next(self._next_rank)
         self._lost |= dict.fromkeys(missing, rank)
         self._pending.add(key)
 
     def acknowledge(self, key: str) -> None:
-        """Note that the application has accepted an edit."""
+        """Record that the application has acknowledged an edit of a value."""
         self._pending.discard(key)
         self._acknowledged.append(key)
 
     def is_behind(self, shown: Collection[str]) -> bool:
-        """Return whether the page lacks an acknowledged edit that is not known to be lost."""
+        """Return whether a value's web page lacks an acknowledged edit not yet known to be lost."""
         return bool(self._find_missing(shown))
 
     def find_kept(self, shown: Collection[str]) -> set[str]:
-        """Return the acknowledged edits that are kept."""
+        """Return the acknowledged edits of a value that the application has not lost."""
         missing = self._find_missing(shown)
         return set(self._acknowledged).difference(missing, self._lost)
 

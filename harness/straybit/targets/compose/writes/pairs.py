@@ -34,9 +34,9 @@ POLL_INTERVAL_S = 0.1
 
 
 def values_in(output: str, keys: Collection[str]) -> CountedValues:
-    """Return the values of the keys that the output of `read` shows.
+    """Return the workload's values that appear in the output of a `read` command, by key.
 
-    A changed id counts even if the right one is there, too.
+    A corrupted id counts even if the right one is there, too.
     """
     counts = count_values(output)
     values = {key: value_of(key) for key in counts}
@@ -44,9 +44,9 @@ def values_in(output: str, keys: Collection[str]) -> CountedValues:
 
 
 class VisitorPair(KeyConnection, BatchReader):
-    """A connection to an application in which each write adds an id.
+    """Lets the workload use an application like a store, where each write adds a unique id.
 
-    All threads share it, since a read needs what its write has left.
+    All threads share it, since a read needs the values that its write has returned.
     """
 
     def __init__(self, client: ApplicationClient) -> None:
@@ -59,7 +59,7 @@ class VisitorPair(KeyConnection, BatchReader):
 
     @property
     def reads_singly(self) -> bool:
-        """Whether each id takes a `get`. Otherwise, one `read` shows all."""
+        """Whether each id needs a read of its own, as opposed to one read that lists all."""
         return self.client.asks_for_one
 
     @override
@@ -85,7 +85,7 @@ class VisitorPair(KeyConnection, BatchReader):
 
     @override
     def get(self, key: str) -> bytes | None:
-        """Return a key's value if a read shows its id, or else None.
+        """Return a key's value if reading from the application shows its id, or else None.
 
         If the read fails, the id counts as missing only if other ids can be read.
         """
@@ -100,9 +100,10 @@ class VisitorPair(KeyConnection, BatchReader):
         return value_of(key) if answer is True else None
 
     def require_true_reads(self) -> None:
-        """Raise TargetError if a read shows what is not stored, after some writes have shown.
+        """Raise TargetError if reading from the application shows ids that it has not stored.
 
-        It may repeat its own query, or show what only the writer's session has.
+        A read may echo its own query, or show what only the writer's session has. Call this after
+        some writes have been read back.
         """
         if self.client.asks_for_one:
             id = value_of(self._latest).decode()
@@ -116,9 +117,9 @@ class VisitorPair(KeyConnection, BatchReader):
         return self.client.read(value_of(key).decode(), self._written.get(key, {}))
 
     def _look_for(self, key: str) -> bool | BackendError:
-        """Read a key, and return whether its id is shown, or else the application's error.
+        """Read a key from the application; return whether its id shows, or the error reply.
 
-        Raise the error if the application has not answered.
+        Raise the error instead if the application has not answered.
         """
         began = LIVE.now()
         try:
@@ -138,7 +139,7 @@ class VisitorPair(KeyConnection, BatchReader):
         return any(self._look_for(other) is True for other in others if other not in ("", key))
 
     def _log_in_again(self, *, shows_others: bool) -> bool:
-        """Log in again unless the session is recent, and return whether that was done.
+        """Log in to the application again unless the session is recent; return whether it did.
 
         An application may limit how often one can log in.
         """
@@ -151,7 +152,7 @@ class VisitorPair(KeyConnection, BatchReader):
 
 
 class EditingPair(VisitorPair):
-    """A connection to an application in which each write replaces the one before.
+    """Lets the workload use an application in which each write replaces the one before.
 
     See `edits.py`.
     """

@@ -53,7 +53,7 @@ OTHER_CASE = "That has the id in another case. Put the id in a field that keeps 
 
 
 class Flaw(StrEnum):
-    """Why a proof has failed."""
+    """Why a fault-free test of writing through an application and reading back has failed."""
 
     REQUEST = "request"
     """A request or a command has failed."""
@@ -74,9 +74,9 @@ class Flaw(StrEnum):
 
 
 class ProofError(TargetError):
-    """Raised when writes cannot be shown to be read back, even without a fault.
+    """Raised when writes through an application cannot be read back, even without a fault.
 
-    `stop` is the request of a visit that has failed, if one has.
+    `stop` is the request of a recorded visit that has failed, if one has.
     """
 
     def __init__(self, message: str, flaw: Flaw, stop: Stop | None = None) -> None:
@@ -87,9 +87,9 @@ class ProofError(TargetError):
 
 @dataclass(frozen=True)
 class Proof:
-    """The result of a proof: how many `writes` were read back, and in how many `seconds`.
+    """The result of writing through an application and reading back, without a fault.
 
-    The first write showed after `delay_s`.
+    `writes` were read back in `seconds`. The first of them showed after `delay_s`.
     """
 
     writes: int
@@ -104,9 +104,9 @@ def prove_visit(
     via: str = "",
     patience_s: float = PATIENCE_S,
 ) -> Proof:
-    """Check that a visit reads back what it writes, from this process through the URL `via`.
+    """Check that replaying a recorded browser visit reads back what it writes.
 
-    Raises ProofError and TargetError.
+    The requests go from this process to the URL `via`. Raises ProofError and TargetError.
     """
     from straybit_faults.visit.replayer import Replayer  # noqa: PLC0415 - test runs need no aiohttp
 
@@ -119,7 +119,10 @@ def prove_visit(
 
 
 def prove(client: ApplicationClient, *, patience_s: float = PATIENCE_S) -> Proof:
-    """Write many ids, and read them back in another session. Raises ProofError."""
+    """Check without a fault that many ids written through an application can be read back.
+
+    They are read in another login session. Raises ProofError.
+    """
     began, trial = LIVE.now(), _Trial(client)
     with _as_proof_error():
         client.log_in()
@@ -138,7 +141,7 @@ def prove(client: ApplicationClient, *, patience_s: float = PATIENCE_S) -> Proof
 
 
 def await_application(client: ApplicationClient) -> None:
-    """Wait until a visit reaches an application that has just started, or until `START_S`."""
+    """Wait up to `START_S` until a newly started application answers replayed HTTP requests."""
 
     def is_reached() -> bool:
         try:
@@ -153,7 +156,10 @@ def await_application(client: ApplicationClient) -> None:
 
 
 def blame_missing_writes(client: ApplicationClient) -> None:
-    """Raise ProofError if a client that seems not to work shows some writes, but not all."""
+    """Raise ProofError if an application shows some of a client's test writes, but not all.
+
+    Call this when the client seems not to work, to get a more precise error.
+    """
     try:
         prove(client, patience_s=MIN_PATIENCE_S)
     except ProofError as error:
@@ -162,7 +168,10 @@ def blame_missing_writes(client: ApplicationClient) -> None:
 
 
 def require_no_echo(client: ApplicationClient, id: str, written: Written) -> None:
-    """Raise ProofError if a read like that of this write shows an id that nobody has written."""
+    """Raise ProofError if reading from an application shows an id that nobody has written.
+
+    The read is like that of the given write, with another id.
+    """
     other = next(new_ids())
     try:
         text = client.read(other, {name: one.replace(id, other) for name, one in written.items()})
@@ -177,9 +186,9 @@ def require_no_echo(client: ApplicationClient, id: str, written: Written) -> Non
 
 
 def require_plain_refusal(client: ApplicationClient, patience_s: float) -> None:
-    """Raise ProofError if a write without a session seems to succeed, but is not stored.
+    """Raise ProofError if an application seems to accept a logged-out write, but drops it.
 
-    A fault may end a session, and the application would then get the blame for such writes.
+    A fault may end a login session, and the application would then get the blame for such writes.
     """
     if not (isinstance(client, VisitClient) and client.has_login):
         return
@@ -204,14 +213,14 @@ def require_plain_refusal(client: ApplicationClient, patience_s: float) -> None:
 
 
 def count_readers(read_s: float) -> int:
-    """Return how many reads may run at once, if a single one takes `read_s`."""
+    """Return how many reads from an application may run at once, if one takes `read_s` seconds."""
     if read_s * MAX_READS_AT_ONCE <= MAX_QUEUE_S:
         return MAX_READS_AT_ONCE
     return max(1, int(MAX_QUEUE_S / read_s))
 
 
 def new_ids() -> Iterator[str]:
-    """Yield ids like those of the workload, which no trial uses."""
+    """Yield unique ids for test writes, which look like the workload's but belong to no trial."""
     run = secrets.randbits(32)
     return (value_of(make_key(run, number)).decode() for number in itertools.count())
 
@@ -226,7 +235,7 @@ def _as_proof_error() -> Iterator[None]:
 
 
 class _Trial:
-    """The writes of one proof, in the order in which they were sent."""
+    """A series of test writes through an application without a fault, and their reading back."""
 
     def __init__(self, client: ApplicationClient) -> None:
         self._client = client
@@ -236,7 +245,10 @@ class _Trial:
         self._readers = 1
 
     def show_one(self, patience_s: float, *, is_new_session: bool = True) -> float:
-        """Write once, and return how long that takes to show; 0 if the first read has it."""
+        """Write one id through the application, and return the seconds until a read shows it.
+
+        Return 0 if the first read has it.
+        """
         id, is_first = self._write(), len(self.written) == 1
         if is_new_session:
             self._client.log_in()
@@ -253,16 +265,17 @@ class _Trial:
         raise ProofError(self._describe_unseen(id, patience_s), Flaw.UNSEEN)
 
     def show_edits(self, patience_s: float) -> None:
-        """Make several edits, and require each to show before the next replaces it."""
+        """Edit one value several times, and require each edit to show before the next one."""
         deadline = LIVE.now() + WRITING_S
         while len(self.written) < WRITES - 1 and LIVE.now() < deadline:
             self.show_one(patience_s, is_new_session=False)
         self.show_one(patience_s)
 
     def show_many(self, patience_s: float, *, has_workers: bool) -> None:
-        """Make many writes, first in turn and then side by side, and require all to show.
+        """Write many ids through the application, and require reads to show all of them.
 
-        An application with workers gets only a few, since each may take them a while.
+        The writes are first sent in turn, and then concurrently. An application with background
+        workers gets only a few, since each may take them a while.
         """
         most = WRITES if self._client.asks_for_one else WRITES_FOR_LIST
         most = MIN_WRITES if has_workers else most
@@ -310,7 +323,10 @@ class _Trial:
         return answer if isinstance(answer, str) else ""
 
     def _await(self, ids: Sequence[str], patience_s: float) -> list[str]:
-        """Read until all ids show, or no more have for `patience_s`. Return the missing ones."""
+        """Read from the application until all `ids` show, and return those that are still missing.
+
+        This gives up once no further id has appeared for `patience_s`.
+        """
         missing, progress_at = self._find_missing(ids), LIVE.now()
         while missing and LIVE.now() < progress_at + patience_s:
             LIVE.pause(POLL_INTERVAL_S)
@@ -369,7 +385,7 @@ class _Trial:
         return _loss(f"{share} are missing {when}, although {client.read_name} shows others")
 
     def _is_page_full(self, shown_count: int, patience_s: float) -> bool:
-        """Return whether further writes leave the number of shown ones as it is."""
+        """Return whether the application lists only one page of writes, and that page is full."""
         self._await([self._write(), self._write()], patience_s)
         missing = self._find_missing(list(self.written))
         return len(self.written) - len(missing) <= shown_count

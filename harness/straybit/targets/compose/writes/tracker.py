@@ -25,7 +25,7 @@ from straybit_faults.disk.census_protocol import FileTraits
 
 
 class IdTracker:
-    """Finds the ids of writes in the traffic, the stores and the files of an application.
+    """Finds the ids of the workload's writes in an application's traffic, stores and files.
 
     Methods raise BackendError and ProxyError.
     """
@@ -45,7 +45,7 @@ class IdTracker:
 
     @property
     def containers(self) -> list[str]:
-        """The containers that are not stores."""
+        """The application's containers that do not run a store."""
         return [name for name in self._services.names if not is_store(self._services, name)]
 
     @property
@@ -59,7 +59,7 @@ class IdTracker:
     # -- the traffic -------------------------------------------------------------------------------
 
     def record(self) -> None:
-        """Record the requests to the stores from now on."""
+        """Record the services' network traffic to the stores from now on."""
         if isinstance(self._services.proxies, Attachment):
             stores = self._store_services
             for link in self._links.server.proxies():
@@ -69,12 +69,15 @@ class IdTracker:
         self.skip_traffic()
 
     def skip_traffic(self) -> None:
-        """Forget what has been recorded so far."""
+        """Discard the traffic between services and stores that has been recorded so far."""
         for event in self._links.server.traffic(self._first_event).passages[-1:]:
             self._first_event = event.seq + 1
 
     def read_hops(self) -> tuple[dict[str, list[Hop]], bool]:
-        """Return the hops of each key in the recorded traffic, and whether that is complete."""
+        """Return which services sent each written id to a store or received it, by its key.
+
+        Also return whether the recording of that traffic is complete.
+        """
         events = self._links.server.traffic(self._first_event).passages
         is_complete = not (events and 0 < self._first_event < events[0].seq)
         of_services = (event for event in events if link_ends(event.proxy)[0] != TEST)
@@ -83,7 +86,10 @@ class IdTracker:
     # -- the stores --------------------------------------------------------------------------------
 
     def find_holders(self, files: Collection[KeptFile]) -> dict[str, set[Holder]]:
-        """Return where the stores, and the SQLite among some files, have each key."""
+        """Return the places, such as tables, in which the stores have each written id, by its key.
+
+        The SQLite databases among `files` are searched, too.
+        """
         holders = defaultdict(set)
         for holder, text in (*self._search_stores(), *self._search_sqlite(files)):
             for key in count_values(text):
@@ -107,7 +113,7 @@ class IdTracker:
     # -- the files ---------------------------------------------------------------------------------
 
     def take_censuses(self) -> dict[str, Census]:
-        """Return the file census of each container that has one. Only a copy is read."""
+        """List the files of each container that runs no store, if the tests run on a copy."""
         names = self.containers if self._services.copy else ()
         results = self._own_data.take_censuses(names).items()
         return {name: census for name, census in results if isinstance(census, Census)}
@@ -115,7 +121,7 @@ class IdTracker:
     def examine(
         self, paths: Mapping[str, Sequence[str]], write: Callable[[], object], text: str
     ) -> dict[str, dict[str, FileTraits]]:
-        """Return how `write` changes some files of each container, and whether they get `text`."""
+        """Call `write`; return how it changed the given files, and whether they contain `text`."""
         traits: dict[str, dict[str, FileTraits]] = {name: {} for name in paths}
         with ExitStack() as stack:
             readers = {}
@@ -131,7 +137,10 @@ class IdTracker:
         return traits
 
     def measure(self, files: Collection[KeptFile]) -> dict[KeptFile, int]:
-        """Return the size of each file that is written in place, as far as it can be read."""
+        """Return the size of each given file that the application modifies without replacing it.
+
+        Files that cannot be read are left out.
+        """
         sizes = {}
         for file in (one for one in files if one.role.is_in_place):
             with suppress(BackendError), self._own_data.open_reader(file.container) as reader:

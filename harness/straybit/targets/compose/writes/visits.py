@@ -28,7 +28,10 @@ TELLING_VISITS = 3
 def read_visits(
     application: Application, description: Description
 ) -> Iterator[tuple[str, VisitFile, Setup]]:
-    """Yield the node of each visit, its file, and what its replayer needs. Raises TargetError."""
+    """Load the recorded browser visits that a description names. Raises TargetError.
+
+    Yield the node name of each, its file, and the settings for replaying it.
+    """
     if description.visits and VISITOR in application.model["services"]:
         raise TargetError(f"`visits` need straybit's {VISITOR}, but a service has that name.")
     own_file = application.description_file
@@ -46,9 +49,10 @@ def read_visits(
 
 
 def _route_to(file: VisitFile, model: Model) -> str:
-    """Return the URL at which the visitor reaches a visit's address.
+    """Return the URL at which the visitor reaches the address of a recorded browser visit.
 
-    Any name but that of a service stands for the user's machine, whose ports the visitor has.
+    Any host name but that of a service stands for the user's machine, whose published ports the
+    visitor has on its own localhost.
     """
     address = urlsplit(file.visit.address)
     services = model["services"].items()
@@ -61,7 +65,10 @@ def _route_to(file: VisitFile, model: Model) -> str:
 def open_visits(
     services: ComposeServices, application: ContainerGroup, description: Description
 ) -> dict[str, VisitClient]:
-    """Return a client in the visitor for each visit, by its node. Raises TargetError."""
+    """Return a client that replays each recorded browser visit from the visitor, by node name.
+
+    Raises TargetError.
+    """
     if services.visitor is None or not isinstance(application, Application):
         return {}
     return {
@@ -71,10 +78,10 @@ def open_visits(
 
 
 def find_reached_links(visit: Callable[[], None], proxies: ProxyServer) -> set[tuple[str, str]]:
-    """Return the caller and the callee of each recorded link that a visit needs.
+    """Return the caller and the callee of each link that replaying a browser visit uses.
 
-    Such a link has traffic during each of several visits, and none in the pauses between them.
-    Raises BackendError and ProxyError.
+    A link counts if the proxies record traffic on it during each of several replays, and none in
+    the pauses between them. Raises BackendError and ProxyError.
     """
     next_event = 0
 
@@ -97,16 +104,17 @@ def find_reached_links(visit: Callable[[], None], proxies: ProxyServer) -> set[t
 
 
 class VisitProbe:
-    """A probe of whether a visit's login works, and its `pages` show what they did."""
+    """Probes an application by replaying a recorded visit's login and checking its web pages."""
 
     def __init__(self, client: VisitClient) -> None:
         self._client = client
         self._passed_at = -math.inf
 
     def find_failure(self, since: float) -> str:
-        """Return what fails, or an empty string. A login from before `since` does not count.
+        """Replay a recorded visit's login and web pages; return what fails, or an empty string.
 
-        Otherwise it is not repeated, since an application may limit how often one can log in.
+        The login is only repeated if the last one was before `since`, because an application may
+        limit how often one can log in.
         """
         began = LIVE.now()
         try:

@@ -20,7 +20,7 @@ MAX_EXAMINED_FILES = 200
 
 
 class Hop(NamedTuple):
-    """A service has sent an id to a store, or received it from there."""
+    """One step of a write: a service has sent the write's id to a store, or received it."""
 
     service: str
     store: str
@@ -28,7 +28,7 @@ class Hop(NamedTuple):
 
 
 class Holder(NamedTuple):
-    """A `place` in a store that has an id, such as `the table orders`."""
+    """A place in a store that contains the id of a write, such as `the table orders`."""
 
     store: str
     place: str
@@ -38,7 +38,10 @@ class Holder(NamedTuple):
 
 
 class FileRole(Enum):
-    """What a write does at a path, the most telling first."""
+    """How a write through an application changes a file or folder, such as by appending to it.
+
+    The members that best show that the data is stored there come first.
+    """
 
     FOLDER = "new files in"
     SQLITE = "the SQLite file"
@@ -49,7 +52,10 @@ class FileRole(Enum):
 
     @property
     def is_in_place(self) -> bool:
-        """Whether a write changes a plain file, and does not replace it."""
+        """Whether the application writes into an existing file, and does not replace it.
+
+        SQLite databases do not count.
+        """
         return self in _ROLES_IN_PLACE.values()
 
 
@@ -61,7 +67,7 @@ _ROLES_IN_PLACE = {
 
 
 class KeptFile(NamedTuple):
-    """A file or a folder that each write changes for good."""
+    """A file or folder in a container in which the application stores each write."""
 
     container: str
     path: str
@@ -69,20 +75,27 @@ class KeptFile(NamedTuple):
     place: Place
 
     def covers(self, path: str) -> bool:
-        """Return whether a path is this file, its write-ahead log, or inside this folder."""
+        """Return whether a path belongs to a file or folder in which writes are stored.
+
+        That includes an SQLite file's write-ahead log, and all files inside a folder.
+        """
         if self.role is FileRole.FOLDER:
             return path.startswith(f"{self.path}/")
         has_log = self.role is FileRole.SQLITE
         return path == self.path or (has_log and path == f"{self.path}-wal")
 
     def contains(self, other: KeptFile) -> bool:
-        """Return whether this is a folder that holds the `other`."""
+        """Return whether this folder of stored writes contains the `other` file or folder."""
         return self != other and self.container == other.container and self.covers(other.path)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Way:
-    """The way of a write without a fault: its `hops`, and where its id stays in the end."""
+    """Where a write through an application goes without a fault.
+
+    `hops` are its steps between services and stores. `holders` and `files` are where its id stays
+    in the end.
+    """
 
     hops: Sequence[Hop] = ()
     holders: Collection[Holder] = ()
@@ -90,18 +103,18 @@ class Way:
 
     @property
     def first(self) -> Hop | None:
-        """The first request to a store."""
+        """The first step in which a service sends a write's id to a store."""
         return next((hop for hop in self.hops if hop.is_sent), None)
 
     @property
     def delivery(self) -> Hop | None:
-        """The hop on which a worker gets the id from a queue."""
+        """The step in which a worker receives a write's id from a queue, if there is one."""
         first = self.first
         received = (hop for hop in self.hops if not hop.is_sent)
         return next((hop for hop in received if first and hop.service != first.service), None)
 
     def describe(self) -> str:
-        """Return a phrase on where a write goes, or an empty string if nothing was seen."""
+        """Return a phrase on where the application stores a write, or "" if nothing was seen."""
         plain = [one for one in self.files if one.role is not FileRole.SQLITE]
         files = [one for one in plain if not any(other.contains(one) for other in plain)]
         places = sorted(map(str, self.holders))[:3]
@@ -113,7 +126,10 @@ class Way:
 
 
 def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[str, list[Hop]]:
-    """Return the hops of each key in some traffic, in their order. `stores` are services."""
+    """Return which services sent each written id to a store or received it, in recorded traffic.
+
+    The result is by key, and in order. `stores` are names of services.
+    """
     hops: dict[str, dict[Hop, None]] = defaultdict(dict)
     for event in events:
         service, store = link_ends(event.proxy)
@@ -124,15 +140,15 @@ def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[s
 
 
 def find_changed(before: Census, after: Census) -> list[str]:
-    """Return the plain files that existed in one census, and have changed by the next."""
+    """Return a container's files that changed between two listings, except SQLite databases."""
     files = after.files.items()
     return [path for path, now in files if before.files.get(path, now) != now][:MAX_EXAMINED_FILES]
 
 
 def find_new_folders(name: str, before: Census, after: Census, writes: int) -> Iterator[KeptFile]:
-    """Yield the folders that have got a new file for most writes, the busiest first.
+    """Yield a container's folders that got a new file for most test writes, the busiest first.
 
-    A temporary file is gone by now.
+    A temporary file is gone by the time of the listing `after`.
     """
     new = after.files.keys() - before.all_files.keys()
     counts = Counter(after.folder_of(path, lambda _: False) for path in new)
@@ -144,7 +160,7 @@ def find_new_folders(name: str, before: Census, after: Census, writes: int) -> I
 def find_kept_files(
     name: str, census: Census, traits: Mapping[str, FileTraits]
 ) -> Iterator[KeptFile]:
-    """Yield the files that one write has replaced, or that have its id."""
+    """Yield a container's files that one test write has replaced, or that contain its id."""
     for path, (style, has_id) in sorted(traits.items()):
         if style is WriteStyle.REPLACED:
             yield KeptFile(name, path, FileRole.RENAMED, census.place_of(path))
@@ -153,9 +169,10 @@ def find_kept_files(
 
 
 def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
-    """Return the files, the most telling first, without those that may be mere logs.
+    """Drop the files that may be mere logs from those that store writes, and sort the rest.
 
-    A file that only has the id may be a log, unless nothing else keeps the id.
+    A file that only contains a write's id may be a log, unless nothing else keeps that id. The
+    files that are most surely data come first.
     """
     others = [one for one in files if not one.role.is_in_place]
     chosen = others if others or has_holders else files
