@@ -16,9 +16,9 @@ _WORKING_STATES = ("R", "D")
 
 
 def is_working(engine: Engine, id: str, pid: int) -> bool:
-    """Return whether a process or its descendants are almost always busy; False if unknown.
+    """Return whether a container's processes are almost always busy; False if unknown.
 
-    Unlike processor time, that also shows work for which a busy machine has no time.
+    Unlike CPU time, this also shows work for which a busy machine has no time.
     """
     idle_samples = 0
     for _ in range(SAMPLES):

@@ -112,7 +112,7 @@ class Application(ContainerGroup):
 
     @override
     def service_in(self, summary: ContainerSummary) -> str:
-        """Return the service of a container, or "" for a one-off or one of straybit's proxies."""
+        """Return a container's compose service; "" for `compose run` and for straybit's own."""
         labels = summary.labels
         if labels.get(ONE_OFF) != "False" or labels.get(RUN) == self.run_label:
             return ""

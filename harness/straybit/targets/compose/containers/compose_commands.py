@@ -97,7 +97,7 @@ class ComposeCommands:
             self._guardian.do(self._copy.compose_whole("down", "--remove-orphans"))
 
     def remove(self, name: str) -> None:
-        """Stop and remove one container, as `down` would."""
+        """Stop and remove one container of a copy, as `docker compose down` would."""
         services = self._services
         services.stop_together([name], is_patient=True)
         self._guardian.do(DockerCall(("rm", services.id_of(name))))

@@ -47,7 +47,7 @@ class FirstProcess:
 
 
 def find_first_process(engine: Engine, id: str) -> FirstProcess | None:
-    """Return a container's first process; None if it does not run, or the engine cannot tell."""
+    """Return a container's main process; None if it does not run, or Docker cannot tell."""
     try:
         pid = engine.inspect(id, "it is gone").state.pid
         table = engine.ask(lambda api: api.top(id, "-o pid,ppid,caught,args"), "it has no `ps`")

@@ -75,7 +75,7 @@ class ContainerGroup(ABC):
             raise
 
     def require_separation(self, id: str) -> None:  # noqa: B027 - only a copy has anything to check
-        """Raise EngineError if a container of a copy has something of the original."""
+        """Raise EngineError if a copy's container can reach the original's files or networks."""
 
     def gate_addresses(self) -> set[str]:
         """Return the IP addresses from which straybit's own connections to a copy come.
@@ -112,7 +112,7 @@ class ContainerGroup(ABC):
         return {self.service_in(summary): summary.volumes for summary in self.summaries("running")}
 
     def guess_links(self) -> dict[ComposeLink, str]:
-        """Return the links that the settings of the services suggest, each with the reason."""
+        """Guess which services call which from their settings; return each link with a reason."""
         return find_links(self.model, self.exposed_ports())
 
     def await_health_checks(self) -> None:
@@ -170,9 +170,9 @@ class ContainerGroup(ABC):
 
 
 def _keeps_exiting(details: ContainerDetails) -> bool:
-    """Return whether a container was restarted by its policy, and is not healthy yet.
+    """Return whether a container has been restarted by its restart policy, and is not healthy.
 
-    Between two exits, the engine reports the status 0.
+    Between two exits, Docker reports the exit status 0.
     """
     state = details.state
     is_up = state.running and not state.restarting

@@ -80,7 +80,8 @@ def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
 def dependency_image(engine: Engine) -> str:
     """Return the name of the image with the proxy's dependencies; build it if it is missing.
 
-    It is an image of its own, so that a changed wire needs no download. Raises EngineError.
+    It is a separate image, so that a change of the proxy's own code needs no download. Raises
+    EngineError.
     """
     content = _dependency_files()
     name = f"straybit-proxy-dependencies:{crc32(pack_context(content)):08x}"

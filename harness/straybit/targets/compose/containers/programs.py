@@ -80,9 +80,9 @@ def describe_restarted_stores(application: ContainerGroup) -> Iterator[str]:
 
 
 class _FirstStart:
-    """A check of which stores are still setting themselves up at their first start.
+    """Finds the stores whose image is still running its set-up for the first start.
 
-    All times are on the engine's clock.
+    All times are on the Docker engine's clock.
     """
 
     def __init__(self, application: ContainerGroup) -> None:

@@ -120,7 +120,7 @@ class NodeRoutes:
         return self._tunnel(name, details.id, details.state.started_at)
 
     def close(self) -> None:
-        """Release all ports."""
+        """Close the local ports and the tunnels that lead to the application's containers."""
         self._cleanup.close()
         while self._tunnels:
             _, (_, tunnel) = self._tunnels.popitem()

@@ -83,5 +83,5 @@ def _is_called(summary: ContainerSummary, name: str) -> bool:
 
 
 def _short_image_name(summary: ContainerSummary) -> str:
-    """Return `postgres` for the image `docker.io/library/postgres:16`."""
+    """Return the short name of a container's image, like `postgres` for `library/postgres:16`."""
     return re.split("[:@]", summary.image.rpartition("/")[2])[0]

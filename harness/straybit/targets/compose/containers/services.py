@@ -158,7 +158,7 @@ class ComposeServices(ComposeContainers):
         return details
 
     def login_source(self, name: str) -> LoginSource:
-        """Return the variables, the command and the files of a container."""
+        """Return where a store's login may be: a container's environment, command and files."""
         return self.login_source_in(self.details[name])
 
     def login_source_in(self, details: ContainerDetails) -> LoginSource:
@@ -201,7 +201,7 @@ class ComposeServices(ComposeContainers):
         self.restarts.restart_services([service], "it has not recovered from a closed connection")
 
     def kill_service(self, service: str) -> None:
-        """Kill the running containers of a service, as `kill` does. `revive` starts them again."""
+        """Kill all running containers of a service. `revive` starts them again."""
         for name in self.replicas_of(service):
             if self.running(name):
                 self.kill(name)

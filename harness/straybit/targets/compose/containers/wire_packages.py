@@ -53,7 +53,10 @@ def _other_wires() -> list[EntryPoint]:
 
 
 def _modules_of(name: str) -> dict[str, bytes]:
-    """Return a top-level module, or all modules of a package, which may span several folders."""
+    """Return the source files of an installed Python module or package, by relative path.
+
+    A package may span several folders.
+    """
     module = import_module(name)
     if not hasattr(module, "__path__"):
         path = Path(str(module.__file__))

@@ -19,7 +19,7 @@ from straybit_faults.proxy.address import format_address
 
 
 def address_variable(service: str, port: int) -> str:
-    """Return the name of the variable that leads to a port, such as STRAYBIT_WEB_8000."""
+    """Return the environment variable with a service port's address, like STRAYBIT_WEB_8000."""
     return re.sub(r"[^A-Z0-9]", "_", f"straybit_{service}_{port}".upper())
 
 

@@ -19,9 +19,9 @@ MAX_NAMED = 5
 def blocked_hosts(
     lookups: Iterable[Lookup], containers: Mapping[str, ContainerDetails], model: Model
 ) -> dict[str, list[str]]:
-    """Return the outside hosts that each service has looked up in vain.
+    """Return the outside hosts whose DNS lookups have failed in a sealed copy, by service.
 
-    The names of services are left out, since they are also asked for while those are down.
+    The names of services are left out, since their lookups also fail while they are down.
     """
     own = _list_own_names(containers, model)
     outside = {host for one in model["services"].values() for host in extra_hosts_of(one)}

@@ -51,7 +51,7 @@ class ComposeFiles:
         return replace(next_up, gaps=gaps)
 
     def build_present(self) -> CopyVersion:
-        """Return the version of the application with which the copy begins."""
+        """Return the copy's compose configuration for the application as it is, before updates."""
         return self._build(self._plan(), self.wanted)
 
     def build_next(self) -> CopyVersion:

@@ -36,9 +36,10 @@ class ContentVariables:
 def find_content_variables(
     application: Application, model: Model, containers: Mapping[str, ContainerDetails]
 ) -> ContentVariables:
-    """Return the variables of `secrets` and `configs` that the copy's compose would lack.
+    """Return the values that a copy needs for `secrets` and `configs` set from variables.
 
-    A value comes from a container's file if possible, since that is the one in use.
+    This covers the variables that are not set now. A value comes from a container's file if
+    possible, since that is the one in use.
     """
     names: dict[tuple[str, str], str] = {}
     values: dict[str, str] = {}

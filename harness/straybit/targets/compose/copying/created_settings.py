@@ -42,7 +42,10 @@ def settings_as_created(service: Model, container: ContainerDetails, image: Conf
 
 
 def policy_as_created(service: Model, container: ContainerDetails) -> Model:
-    """Return the `restart` of a container if its service has another, as after `docker update`."""
+    """Return a container's restart policy as a compose setting, if its service has another.
+
+    They may differ after `docker update`.
+    """
     if (service.get("deploy") or {}).get("restart_policy"):
         return {}
     policy = container.host_config.restart_policy
@@ -103,7 +106,7 @@ def _compare_host(service: Model, container: ContainerDetails) -> Iterator[Setti
 
 
 def _environment_as_created(service: Model, actual: Config, image: Config) -> dict[str, Any]:
-    """Return the `environment` that gives a service the variables of its container.
+    """Return the compose `environment` that reproduces the variables of a service's container.
 
     A variable without a value stays so, since it may have been set only for `docker compose up`.
     """

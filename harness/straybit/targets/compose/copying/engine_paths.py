@@ -19,7 +19,7 @@ _OF_VIRTUAL_MACHINE = ("/host_mnt/", "/run/", "/var/run/", "/var/lib/docker")
 
 
 def is_name_of(reported: str, path: str) -> bool:
-    """Return whether the source of a bind mount, as an engine reports it, stands for a path."""
+    """Return whether a bind mount's source, as Docker reports it, is the given local path."""
     reported = os.path.normpath(reported)
     spellings = {path, os.path.realpath(path)}
     if by_hash := _BY_HASH.search(reported):

@@ -12,7 +12,7 @@ from straybit.chaos.gaps import Gap
 
 
 class NoRoomError(Exception):
-    """Raised when some files do not fit into the room that they have."""
+    """Raised when the files to copy do not fit into the free disk space."""
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -109,9 +109,10 @@ class Gate:
             )
 
     def _create_with_range(self, name: str, old: str) -> str:
-        """Create a network with the `old` range if that is free, or another. Return the range.
+        """Create a Docker network with the original's subnet if that is free, or else another.
 
-        A fixed address needs a range that was asked for by number.
+        Return the subnet. Docker only allows fixed IP addresses in a subnet that was given
+        explicitly.
         """
         with suppress(EngineError):
             self._create(name, *_SEALED, *_range_options(old))

@@ -36,7 +36,7 @@ _PART_OF_DURATION = re.compile(r"([\d.]+)([^\d.]+)")
 
 @dataclass(frozen=True, kw_only=True)
 class Schedule:
-    """The times of a `healthcheck`, with the engine's defaults."""
+    """The timing of a Docker `healthcheck`, such as its interval, with Docker's defaults."""
 
     interval_s: float = 30.0
     retries: int = 3
@@ -55,7 +55,7 @@ class Schedule:
 
 
 def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule | None:
-    """Return the schedule of a service, or None if neither it nor its image has a check."""
+    """Return the timing of a service's health check; None if neither it nor its image has one."""
     own = service.get("healthcheck") or {}
     of_image = image_config.get("Healthcheck") or {}
     test = own.get("test") or of_image.get("Test") or ["NONE"]

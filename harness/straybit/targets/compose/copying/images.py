@@ -36,7 +36,10 @@ def require_local_images(engine: Engine, model: Model, services: Collection[str]
 
 
 def pull_missing(engine: Engine, images: Collection[str], say: Callable[[str], None]) -> None:
-    """Pull each image that the engine lacks, so that no tag moves. Raises EngineError."""
+    """Pull only the images that Docker lacks, so that no existing tag changes its image.
+
+    Raises EngineError.
+    """
     for image in sorted(set(images)):
         if not find_image(engine, image):
             say(f"Pulling {image}.")

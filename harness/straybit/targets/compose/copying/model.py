@@ -335,7 +335,7 @@ def extra_hosts_of(service: Model) -> dict[str, str]:
 
 
 def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
-    """Return a service's variables in the copy, with its container's values for empty ones.
+    """Return a service's environment for the copy, filling empty values from its container.
 
     A variable may have been set only for `docker compose up`.
     """

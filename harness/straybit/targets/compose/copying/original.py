@@ -102,7 +102,7 @@ class Original:
 
     @cached_property
     def wanted(self) -> list[str]:
-        """The services that run, or else those that `up` would start."""
+        """The original's running services, or else those that `docker compose up` would start."""
         services = self.model["services"]
         names = list(map(service_of, self.running)) or list(self.first_services)
         for name in names:

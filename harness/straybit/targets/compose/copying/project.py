@@ -141,7 +141,7 @@ class CopyProject:
     def create(self, *, on_private_disks: bool) -> None:
         """Create the copy's networks, volumes and containers, and start nothing.
 
-        The engine may allow no private disks.
+        Even with `on_private_disks`, the Docker engine may not allow private disks.
         """
         new = [name for name in self.wanted if not self._original.replicas_of(name)]
         require_local_images(self._engine, self._original.model, new)
@@ -216,7 +216,10 @@ class CopyProject:
         return {name: one for name, one in details.items() if one is not None}
 
     def blocked_hosts(self) -> dict[str, list[str]]:
-        """Return the hosts that each service has called in vain, also after `close`."""
+        """Return the outside hosts that each service of a sealed copy has failed to look up.
+
+        This also works after `close`.
+        """
         if lookups := self.gate.lookups():
             self._blocked = blocked_hosts(lookups, self.containers(), self._original.model)
         return self._blocked

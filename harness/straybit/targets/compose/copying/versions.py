@@ -60,7 +60,7 @@ class Versions:
         return list(list_changed_mounts(old, new, self.next["volumes"]))
 
     def list_changed_settings(self, service: str) -> list[str]:
-        """Return a phrase for each setting of a service, except mounts, that `up` would change."""
+        """Describe each setting of a service, except mounts, that the next update would change."""
         match = self.matches.get(service, Match.UNKNOWN)
         phrases = [] if match is Match.SAME else list(self._compare(service))
         is_unexplained = match is Match.CHANGED and not self.list_changed_mounts(service)

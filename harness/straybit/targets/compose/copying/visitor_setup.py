@@ -85,7 +85,10 @@ def _size_of(path: Path) -> int | None:
 
 
 def _runnable(file: Path, content: bytes) -> bytes:
-    """Return a script as Linux can run it, even if Windows has saved it. Other files stay."""
+    """Convert a script that Windows has saved into one that Linux can run.
+
+    Other files are returned unchanged.
+    """
     text = content.decode("utf-8-sig", "surrogateescape").encode("utf-8", "surrogateescape")
     if text.startswith(b"#!"):
         return text.replace(b"\r\n", b"\n")

@@ -78,7 +78,7 @@ def has_driver(kind: str, content: Model) -> bool:
 
 
 def find_users_of_drivers(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield each service that uses a config or a secret with a driver, with a clause on it."""
+    """Yield each service that gets a config or a secret from a plugin, and a phrase on that."""
     for name, service in model["services"].items():
         for container, kind in product(with_hooks(service), keys.CONTENTS):
             for grant in container.get(kind) or ():
@@ -101,7 +101,10 @@ def lenders_of(service: Model) -> list[str]:
 
 
 def with_borrowers(reasons: Mapping[str, str], services: Model) -> dict[str, str]:
-    """Return the reasons to leave services out, also for those that need their containers."""
+    """Extend the services that a copy leaves out with those that share their containers.
+
+    Both `reasons` and the result have the reason for each service.
+    """
     left_out = dict(reasons)
     names = list(left_out)
     for lender in names:

@@ -45,7 +45,10 @@ class Page:
 
     @classmethod
     def parse(cls, text: str) -> Page:
-        """Parse a page such as `8000/health`, `shop.test:443/`, or a URL. Raises ValueError."""
+        """Parse a web page's address, such as `8000/health`, `shop.test:443/` or a URL.
+
+        Raises ValueError.
+        """
         if match := _PORT_FIRST.fullmatch(text):
             text = f"{_LOCALHOST}:{match[1]}"
         url = urlsplit(text if re.match(r"\w+://", text) else f"//{text}")

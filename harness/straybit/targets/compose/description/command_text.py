@@ -31,7 +31,7 @@ _UNFINISHED = re.compile(r"([&|;({]|\b(do|then|else))$")
 
 
 def find_unreadable_command(text: str) -> str:
-    """Return a sentence about the first command in a file's `text` that YAML refuses, if any."""
+    """Explain the first command in a description's text that is not valid YAML, or return ""."""
     for number, path, lines in _list_entries(text):
         is_command = path[0] == KEY and any(key in _COMMAND_KEYS for key in path[-2:])
         if not is_command or _is_yaml("\n".join(lines)):

@@ -148,7 +148,10 @@ def may_have_key(key: str, path: Path) -> bool:
 
 
 def read_without_comments(path: Path) -> str:
-    """Return the text of a YAML file, with its line numbers; "" if it is no readable file."""
+    """Return the text of a YAML file without its comments; "" if it cannot be read.
+
+    The lines keep their numbers.
+    """
     return _COMMENT.sub("", read_text(path))
 
 

@@ -34,7 +34,7 @@ class ComposeLink(msgspec.Struct, frozen=True, order=True):
 
 
 def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[ComposeLink, str]:
-    """Return the links that the settings of the services show, each with the reason.
+    """Guess which services call which from their settings; return each link with a reason.
 
     `exposed` has the ports that the image of each service exposes.
     """

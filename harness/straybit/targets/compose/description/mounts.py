@@ -30,7 +30,7 @@ def list_granted_files(service: Model) -> Iterator[str]:
 
 
 def explain_missing_mounts(model: Model, image: str) -> str:
-    """Name the first source of a bind mount that the engine lacks; return "" if there is none."""
+    """Return a message on the first bind-mounted path that Docker's host lacks, or else ""."""
     services = dict(_sources_with_content(model))
     for source in list(services)[:MAX_SOURCES]:
         if engine_lacks(source, image):

@@ -126,7 +126,7 @@ def _traefik_routes(service: Model) -> Iterator[_Route]:
 
 
 def _modernize(rule: str) -> str:
-    """Translate a rule of Traefik 1, such as `Host:a,b;PathPrefixStrip:/api`."""
+    """Translate a routing rule of Traefik 1, such as `Host:a,b;Path:/api`, into today's syntax."""
     calls = []
     for matcher in filter(str.strip, rule.split(";")):
         name, _, values = matcher.partition(":")
@@ -136,10 +136,10 @@ def _modernize(rule: str) -> str:
 
 
 def _read_rule(rule: str) -> list[_Route]:
-    """Return the routes of a Traefik rule, or none if it cannot be parsed.
+    """Return the hosts and paths that a Traefik routing rule matches; none if it is invalid.
 
-    With other operators and quotes, a rule is an expression of Python. It is only parsed, and never
-    run.
+    The rule is parsed as a Python expression, after its operators and quotes are translated. It is
+    never run.
     """
 
     def translate(token: re.Match[str]) -> str:

@@ -27,7 +27,10 @@ def parse_stores(values: object) -> dict[str, StoreSettings]:
 
 
 def parse_store(name: str, values: Mapping[str, object]) -> StoreSettings:
-    """Return the settings of one store. Raises TargetError, which never quotes a secret."""
+    """Parse the settings of one store in a description.
+
+    Raises TargetError, which never quotes a secret.
+    """
     path = ["stores", name]
     given = {key: value for key, value in values.items() if value is not None}
     _learn_secrets(given)

@@ -100,7 +100,8 @@ class CallerDraft:
     def _curl(self) -> str:
         """The `curl` command with which the visitor reaches the application.
 
-        The name of a proxy's site does not resolve in the copy, so that connects to localhost.
+        The host name of a reverse proxy's route does not resolve in the copy, so curl is told to
+        connect to localhost.
         """
         url = urlsplit(self._address)
         words = ["curl", "-k"] if url.scheme == "https" else ["curl"]

@@ -112,8 +112,8 @@ class CallerTryout:
     def _is_like_console(self, name: str, tried: TriedCaller) -> bool:
         """Return whether a service looks like an admin console, which nothing else needs.
 
-        That is somebody else's program without a policy or data, which waits for a visitor to log
-        in.
+        That is a third-party program without a restart policy or data, which waits for a person to
+        log in.
         """
         neighbours = self._neighbours
         service = self._services.application.model["services"][name]

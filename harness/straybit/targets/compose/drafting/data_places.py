@@ -80,7 +80,7 @@ def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
 
 
 def as_json(places: Sequence[DataPlace]) -> bytes:
-    """Return the places of data as `init --data-json` writes them."""
+    """Return the folders and files of an application's data as JSON, for `init --data-json`."""
     entries = []
     for one in gate.mask_data(list(places)):
         entry = msgspec.structs.asdict(one)

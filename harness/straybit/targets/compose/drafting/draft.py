@@ -115,7 +115,7 @@ class SuiteDraft:
         return [line for line in self.omissions if line not in self._outline.inapplicable]
 
     def source(self) -> str:
-        """Return the text of the test module, or an empty string if no test fits."""
+        """Return the source of the drafted test module, or an empty string if no test fits."""
         order = templates.ORDER
         after_backups = order.index(templates.BACKUP_TESTS) + 1
         early, late = self._functions(order[:after_backups]), self._functions(order[after_backups:])

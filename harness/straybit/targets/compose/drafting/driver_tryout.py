@@ -332,5 +332,5 @@ def _first_port(texts: Iterable[object]) -> int | None:
 
 
 def driven_services(matches: Mapping[str, RoleMatch], names: Collection[str]) -> list[str]:
-    """Return those of the services that keep the data of a store with a driver."""
+    """Return those of the given services that hold data of a store for which there is a driver."""
     return [name for name in names if matches[name].store.kind and matches[name].role.files]

@@ -29,7 +29,7 @@ class MessageTests(Family):
     """Drafts the tests that flip a bit in an upload, a write, or a message between nodes."""
 
     def add_upload(self) -> None:
-        """Add the test that MD5 rejects a changed upload to S3."""
+        """Draft the test that an S3 server's MD5 check rejects an upload with a flipped bit."""
         seen = self._seen
         service = seen.balancer or next(iter(seen.s3), None)
         if service is None:

@@ -39,7 +39,7 @@ def is_harmless(path: str) -> bool:
 
 
 def paths_in_command(words: Sequence[str]) -> list[str]:
-    """Return the paths that a health check asks for."""
+    """Return the URL paths that the command of a container's health check requests."""
     command = " ".join(words)
     return [*_URL_IN_COMMAND.findall(command), *_PATH_IN_SCRIPT.findall(command)]
 

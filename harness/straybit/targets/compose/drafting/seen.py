@@ -302,7 +302,7 @@ class SeenApplication:
         return None
 
     def coordinators_of(self, cluster: SeenCluster) -> list[SeenCluster]:
-        """Return the clusters in which a store elects its leader."""
+        """Return the clusters, such as etcd, that a store uses to elect its leader."""
         failover = self.failover_of(cluster)
         if failover is None or not failover.lease_s:
             return []

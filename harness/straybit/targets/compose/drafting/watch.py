@@ -151,7 +151,7 @@ def _with_files(seen: SeenApplication, application: Application) -> SeenApplicat
 
 
 class _Watch:
-    """Watches an application once, and tries commands, drivers and pages on it."""
+    """Watches an application for `init`, and tries commands, drivers and web pages on it."""
 
     def __init__(
         self,

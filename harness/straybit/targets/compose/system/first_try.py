@@ -123,7 +123,7 @@ def _leave_out(host: ComposeHost, endpoints: Mapping[str, str]) -> bool:
 def missing_programs(
     services: ComposeServices, container: str, programs: Collection[str]
 ) -> set[str]:
-    """Return those of the programs that a container is known to lack."""
+    """Return those of the given programs that are known not to be installed in a container."""
     script = _PRINT_MISSING.format(shlex.join(sorted(programs)))
     with suppress(BackendError):  # it does not run yet, or has no shell
         return set(services.shell(container, script).split()).intersection(programs)

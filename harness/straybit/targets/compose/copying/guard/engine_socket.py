@@ -70,7 +70,7 @@ class _Handler(BaseHTTPRequestHandler):
                 self._answer()
 
     def log_message(self, *_: object) -> None:
-        """Log nothing, so that requests do not appear in a test's output."""
+        """Turn off the HTTP server's request log, which would appear in a test's output."""
 
     def _answer(self) -> None:
         request = Request.parse(self.command, self.path)

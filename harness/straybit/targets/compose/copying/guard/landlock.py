@@ -29,7 +29,10 @@ _Pair = ctypes.c_uint64 * 2
 
 
 class ConfinedThread:
-    """A thread that cannot connect to `ports`. Raises OSError if the system has no such rules."""
+    """A thread that the kernel keeps from connecting to the given TCP `ports`, with Landlock.
+
+    Raises OSError if the system does not support that.
+    """
 
     def __init__(self, ports: Collection[int]) -> None:
         self._thread = ThreadPoolExecutor(1, "straybit-confined")

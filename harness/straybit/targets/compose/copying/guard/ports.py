@@ -74,7 +74,10 @@ class OriginalPorts:
 
 
 def read_ports(original: Application) -> OriginalPorts:
-    """Return the ports of an application as they are now. Raises EngineError."""
+    """Return the published ports and the container addresses of the original application.
+
+    Raises EngineError.
+    """
     published: dict[int, ServicePort] = {}
     services: dict[str, str] = {}
     for summary in original.summaries():

@@ -26,7 +26,7 @@ _REGISTRY = re.compile(r"^(index\.)?docker\.io/(library/)?")
 
 @dataclass(frozen=True)
 class Request:
-    """A request of the Engine API. Its `path` has no version."""
+    """An HTTP request to the Docker API. Its `path` lacks the prefix with the API's version."""
 
     method: str
     path: str

@@ -45,7 +45,7 @@ def uses_engine(service: Model) -> bool:
 
 
 def is_manager(service: Model) -> bool:
-    """Return whether a service is known to exist for changing containers."""
+    """Return whether a service is a known tool that updates or restarts other containers."""
     return uses_engine(service) and bool(_MANAGERS.search(service.get("image", "")))
 
 
