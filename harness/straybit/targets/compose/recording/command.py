@@ -30,11 +30,10 @@ def run_command(
     environment: Mapping[str, str],
     original_ports: Collection[int],
 ) -> int:
-    """Run a command through the recording proxy, and return its exit code.
+    """Run the user's script with its HTTP requests sent through the recording proxy.
 
-    Raises RecordingError and OSError.
-
-    `original_ports` are those on which the original answers now.
+    Return its exit code. `original_ports` are those on which the original answers now. Raises
+    RecordingError and OSError.
     """
     environment = OwnEnvironment(changed(environment, _WITHOUT_PROXY))
     if isolated := start_isolated(command, proxy.ports, environment):

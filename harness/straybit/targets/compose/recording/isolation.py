@@ -28,9 +28,10 @@ _IFF_UP = 1
 def start_isolated(
     command: Sequence[str], ports: Collection[int], environment: Mapping[str, str]
 ) -> tuple[subprocess.Popen[bytes], list[socket.socket]] | None:
-    """Start a command in a network of its own, and return it with the sockets of its `ports`.
+    """Start a command in a network namespace that has only some ports of localhost.
 
-    Return None if this system allows no such network. The command has not run then.
+    Return the process, and the listening sockets of those `ports`. Return None if this system
+    allows no such namespace; the command has not run then.
     """
     if sys.platform != "linux":
         return None

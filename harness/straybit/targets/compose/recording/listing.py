@@ -14,7 +14,10 @@ VISITS = "visits"
 
 
 def with_visit(text: str, name: str) -> str | None:
-    """Return a description whose `visits` has a name, or None if it is written in an odd way."""
+    """Add a recorded visit's file to the key `visits` in a description's YAML text.
+
+    Return the new text, or None if the YAML is too unusual to edit safely.
+    """
     heading, settings = _find(YAML(typ="base", pure=True).compose(text), KEY)
     if heading is None or not isinstance(settings, MappingNode) or settings.flow_style:
         return None

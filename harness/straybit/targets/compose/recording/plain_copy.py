@@ -18,7 +18,10 @@ from straybit.targets.compose.session import Say, behind_proxies
 def start_plain_copy(
     application: Application, description: Description, *, copies: CopyStarters, say: Say
 ) -> Iterator[ComposeServices]:
-    """Yield a copy whose servers listen, after `prepare`. Raises BackendError and TargetError."""
+    """Start a copy that gets no faults, and yield it once its servers listen.
+
+    The user's `prepare` commands have run by then. Raises BackendError and TargetError.
+    """
     with behind_proxies(
         application,
         description,
