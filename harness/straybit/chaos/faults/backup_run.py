@@ -4,6 +4,8 @@ Theory of operation.
 An interrupted backup may fail. If it claims a success, it is the one that is restored.
 Otherwise, the last good backup before it is restored, which the failure must have left usable.
 A small backup takes a fraction of a second, so a first one is timed, and the kills aim by that.
+A small store is also copied between two checkpoints, and a real one is not. So the store is made
+to checkpoint while the backup runs.
 """
 
 from __future__ import annotations
