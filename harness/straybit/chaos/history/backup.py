@@ -6,7 +6,7 @@ import msgspec
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
-    """The numbers of old and new files in the backup's folder when the disaster struck."""
+    """The numbers of old and new files in a backup folder when a test destroyed the data."""
 
     path: str
     old_files: int
@@ -14,9 +14,9 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """The record of the backup that was restored.
+    """The record of a backup that a trial took and then restored.
 
-    Its events are numbered in the same series as those of operations.
+    Its event numbers come from the same counter as those of the logged requests.
     """
 
     began: float

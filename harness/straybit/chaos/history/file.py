@@ -35,7 +35,7 @@ _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
 
 
 def mask_history(history: TrialHistory) -> TrialHistory:
-    """Return a history with its secrets masked.
+    """Return a trial's history with its secrets masked.
 
     This equals `gate.mask_data(history)`, but skips the keys that a workload has made up.
     """
@@ -54,13 +54,16 @@ def mask_history(history: TrialHistory) -> TrialHistory:
 
 
 def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:
-    """Add histories to a file. Raises OSError."""
+    """Append the histories of trials to a file, one JSON line each. Raises OSError."""
     with path.open("ab") as file:
         file.writelines(encode_json(history) + b"\n" for history in histories)
 
 
 def read_histories(path: str | Path) -> Iterator[TrialHistory]:
-    """Yield the histories in a file. Raises OSError, and ValueError for any other content."""
+    """Yield the histories of trials that are stored in a file.
+
+    Raises OSError, and ValueError if the file has any other content.
+    """
     with Path(path).open("rb") as file:
         for number, line in enumerate(file, 1):
             try:

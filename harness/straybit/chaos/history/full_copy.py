@@ -18,7 +18,10 @@ class LoggedLine(msgspec.Struct, frozen=True):
 
 
 class FullCopy(msgspec.Struct, kw_only=True):
-    """The record of a node that needs a full copy, since its peers dropped the log it lacks."""
+    """The record of a replica that was made to need a full resync from its peers.
+
+    The peers have dropped the part of their replication log that it lacks.
+    """
 
     store: str
     node: str
@@ -45,6 +48,9 @@ class FullCopy(msgspec.Struct, kw_only=True):
 
 
 def describe_filler(writes: int, size: int, took_s: float) -> str:
-    """Describe the filler writes, as in `32 extra writes (2.1 MB) in 1.4 s`."""
+    """Describe the extra writes that were sent to make a replication log grow.
+
+    An example is `32 extra writes (2.1 MB) in 1.4 s`.
+    """
     megabytes = f" ({size / 1e6:.1f} MB)" if size else ""
     return f"{writes:,} extra writes{megabytes} in {format_duration(took_s)}"

@@ -8,7 +8,7 @@ import msgspec
 
 
 class HindranceKind(StrEnum):
-    """What may have held a node up."""
+    """The kind of outside cause that may have delayed a node's recovery."""
 
     STARTING = "starting"
     """The node started during the trial, and used or waited for a processor all the time."""
@@ -19,9 +19,10 @@ class HindranceKind(StrEnum):
 
 
 class Hindrance(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Something that may have kept a node from coming back.
+    """An outside cause, such as a blocked host, that may have kept a node from recovering.
 
-    The `caller` of the `hosts` is the node's service, or one for which compose made it wait.
+    `caller` is the service that called the blocked `hosts`: the node's own service, or one for
+    which compose made it wait.
     """
 
     node: str

@@ -8,7 +8,7 @@ import msgspec
 
 
 class Guarantee(StrEnum):
-    """What an isolation level guarantees, whatever its name.
+    """What a transaction isolation level guarantees, whatever a store calls that level.
 
     Each guarantee includes those before it.
     """
@@ -21,7 +21,7 @@ class Guarantee(StrEnum):
     SERIALIZABILITY = "serializability"
 
     def includes(self, other: Guarantee) -> bool:
-        """Return whether this guarantee is at least as strong as `other`."""
+        """Return whether this isolation guarantee is at least as strong as `other`."""
         members = list(Guarantee)
         return members.index(self) >= members.index(other)
 
@@ -45,9 +45,9 @@ def parse_level(text: str) -> str:
 
 
 class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A store's isolation level in force, and the levels that it offers.
+    """A store's current transaction isolation level, and the levels that it offers.
 
-    `levels` has the weakest first, and `manual` is their source.
+    `levels` has the weakest first. `manual` refers to the documentation that describes them.
     """
 
     level: str
@@ -56,7 +56,7 @@ class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def guarantee(self) -> Guarantee:
-        """The guarantee of the isolation level in force."""
+        """What a store's current transaction isolation level guarantees."""
         return self.levels[self.level]
 
     def meaning_of(self, level: str) -> Guarantee:
@@ -66,5 +66,5 @@ class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return own if own.includes(standard) else standard
 
     def level_with(self, guarantee: Guarantee) -> str:
-        """Return the weakest level that gives a guarantee, or an empty string."""
+        """Return the store's weakest isolation level that gives a guarantee, or ""."""
         return next((name for name, own in self.levels.items() if own.includes(guarantee)), "")

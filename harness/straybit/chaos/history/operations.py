@@ -16,7 +16,7 @@ DIGEST_LENGTH = 16
 
 
 class TrialStage(StrEnum):
-    """The part of a trial in which something was done or seen."""
+    """A phase of a trial, such as the baseline, the fault or the recovery."""
 
     BASELINE = "baseline"
     FAULT = "fault"
@@ -31,7 +31,7 @@ READ_BACK_STAGES = (TrialStage.RECOVERY, TrialStage.AFTERSHOCK)
 
 
 class Origin(StrEnum):
-    """The sender of a request."""
+    """The sender of a logged request: a workload, a probe, a flip's traffic or the test."""
 
     WORKLOAD = "workload"
     MIXED = "mixed"
@@ -44,7 +44,7 @@ class Origin(StrEnum):
 
     @property
     def is_workload(self) -> bool:
-        """Whether the sender is one of the workloads."""
+        """Whether the sender of a request is one of straybit's workloads."""
         return self not in (Origin.PROBE, Origin.TRAFFIC, Origin.TEST)
 
 
@@ -65,7 +65,7 @@ class DataModel(StrEnum):
 
     @property
     def origin(self) -> Origin:
-        """The origin under which this workload's operations are logged."""
+        """The sender that the request log records for this workload's operations."""
         return Origin.WORKLOAD if self.is_usual else Origin(self.value)
 
 
@@ -80,9 +80,9 @@ class Status(StrEnum):
 
 
 class Put(msgspec.Struct, frozen=True, tag="put", omit_defaults=True):
-    """A request to store a value, given by its digest, which is None for a file.
+    """A request to store a value under a key. An empty key creates an S3 bucket.
 
-    An empty key creates a bucket.
+    `value` is the digest of the value, or None if a file was uploaded.
     """
 
     key: str
@@ -92,7 +92,10 @@ class Put(msgspec.Struct, frozen=True, tag="put", omit_defaults=True):
 
 
 class PutIf(msgspec.Struct, frozen=True, tag="put-if"):
-    """Store a value only if the key has the `expected` one; with None, only if it is absent."""
+    """A compare-and-set request, which writes a key only if it has the `expected` value.
+
+    If `expected` is None, the key must be absent.
+    """
 
     key: str
     value: str
@@ -100,27 +103,28 @@ class PutIf(msgspec.Struct, frozen=True, tag="put-if"):
 
 
 class Get(msgspec.Struct, frozen=True, tag="get"):
-    """Read one key."""
+    """A request to read one key of a store."""
 
     key: str
 
 
 class Delete(msgspec.Struct, frozen=True, tag="delete"):
-    """Remove one key. An empty key removes a bucket."""
+    """A request to remove one key of a store. An empty key removes an S3 bucket."""
 
     key: str
 
 
 class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
-    """Read many keys at once: all that the workload has stored, or `only` these."""
+    """A request to read all of the workload's keys at once, or those listed in `only`."""
 
     only: tuple[str, ...] | None = None
 
 
 class Send(msgspec.Struct, frozen=True, tag="send", omit_defaults=True):
-    """A request to send a batch of messages, of which `key` is the first.
+    """A request to send a batch of messages to a broker. `key` identifies the first message.
 
-    The flags say what an earlier round of a storm has checked, so that this round need not.
+    `was_delivered` and `was_read` say what an earlier round of a storm has already checked, so that
+    the current round can skip it.
     """
 
     key: str
@@ -129,26 +133,32 @@ class Send(msgspec.Struct, frozen=True, tag="send", omit_defaults=True):
 
 
 class Receive(msgspec.Struct, frozen=True, tag="receive"):
-    """Get messages as a consumer. A poll that brings nothing is not logged."""
+    """A consumer's request for messages from a broker. An empty poll is not logged."""
 
     key: ClassVar[str] = ""
 
 
 class ReadLog(msgspec.Struct, frozen=True, tag="read-log"):
-    """Read one page of a log. The pages of a reading share the event with which it began."""
+    """A request to read one page of the messages in a broker's log.
+
+    All pages of one pass through the log share `reading`, the event number at which it began.
+    """
 
     reading: int
     key: ClassVar[str] = ""
 
 
 class AskBacklog(msgspec.Struct, frozen=True, tag="ask-backlog"):
-    """Ask whether a broker has anything left for the consumers."""
+    """A request that asks a broker whether it has any messages left for the consumers."""
 
     key: ClassVar[str] = ""
 
 
 class Transact(msgspec.Struct, frozen=True, tag="transact", gc=False):
-    """Run a transaction. A step has a list's number, and a value to append or None to read."""
+    """A request to run a transaction that reads and appends to numbered lists in a store.
+
+    Each step is a list's number, with a value to append, or with None to read that list.
+    """
 
     steps: tuple[tuple[int, int | None], ...]
     key: ClassVar[str] = ""
@@ -158,9 +168,9 @@ Request = Put | PutIf | Get | Delete | List | Send | Receive | ReadLog | AskBack
 
 
 class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """A message in the log, identified by its key.
+    """A broker's message as a trial's request log records it: by its key and its offset.
 
-    If the message is not the value of any key, `key` quotes it instead.
+    If straybit did not make the message's value for any key, `key` quotes that value instead.
     """
 
     key: str
@@ -169,7 +179,10 @@ class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An HTTP reply: its status (0 if none), S3's error code, and any failed client check."""
+    """The outcome of an HTTP request to S3: its status (0 without a reply) and error code.
+
+    `noticed_by` names the client's own check that rejected the reply, if any.
+    """
 
     status: int = 200
     code: str = ""
@@ -177,11 +190,12 @@ class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One request through `node`, and its answer.
+    """One logged request that a client sent to `node`, and the answer to it.
 
     `began` and `ended` are on the system's clock. Since a virtual clock gives many events the same
     time, `invoked` and `completed` also number them. `completed` is 0 while a request is open.
-    The mixed workload logs its own values by their names, such as `v7`, and its Lists whole.
+    The mixed workload logs its own values by their names, such as `v7`, and logs the whole result
+    of each `List` request.
     """
 
     node: str
@@ -238,22 +252,25 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def key(self) -> str:
-        """The key of the request; empty for a List."""
+        """The key that the request reads or writes; empty if it reads many keys at once."""
         return "" if isinstance(self.request, List) else self.request.key
 
     @property
     def steps(self) -> tuple[tuple[int, int | None], ...]:
-        """The steps of a transaction; empty for any other request."""
+        """The reads and appends of a transaction; empty for any other request."""
         return self.request.steps if isinstance(self.request, Transact) else ()
 
     @property
     def path(self) -> str:
-        """The path of an S3 request, as receipts name it."""
+        """The URL path of an S3 request, in the form in which a fault's receipt shows it."""
         return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
 
 
 class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
-    """Where one store kept a workload's data before the fault, and how the workload used it."""
+    """A record of how one workload used one store in a trial.
+
+    It says which nodes took writes and which held the data before the fault.
+    """
 
     name: str = ""
     model: DataModel = DataModel.ONCE
@@ -324,7 +341,7 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
 
 
 class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):
-    """The layout of a store for the workload of transactions."""
+    """A record of how the transaction workload used a store, and at which isolation level."""
 
     model: DataModel = DataModel.TRANSACTIONS
     isolation: Isolation
@@ -332,5 +349,5 @@ class TransactionLayout(StoreLayout, kw_only=True, tag="transactions"):
 
 
 def digest_of(value: bytes) -> str:
-    """Return the digest that stands for a value in the log: the start of its SHA-256."""
+    """Return the start of a value's SHA-256, which the request log stores in its place."""
     return hashlib.sha256(value).hexdigest()[:DIGEST_LENGTH]

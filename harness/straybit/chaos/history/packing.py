@@ -13,10 +13,10 @@ _DECODER = msgspec.msgpack.Decoder(list[Operation])
 
 
 def pack(operations: Sequence[Operation]) -> bytes:
-    """Compress operations to about a tenth of their size in memory."""
+    """Compress a list of logged requests to about a tenth of its size in memory."""
     return zlib.compress(msgspec.msgpack.encode(operations), level=1)
 
 
 def unpack(packed: bytes) -> list[Operation]:
-    """Return the operations that `pack` has compressed."""
+    """Decompress a list of logged requests that `pack` has compressed."""
     return _DECODER.decode(zlib.decompress(packed))

@@ -9,7 +9,7 @@ import msgspec
 
 
 class ProblemKind(StrEnum):
-    """The way in which something does not work."""
+    """The kind of problem that a probe has found, such as a node that is down."""
 
     DOWN = "down"
     """A node is not running, or does not listen."""
@@ -30,7 +30,10 @@ class ProblemKind(StrEnum):
 
 
 class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One thing that was wrong. Rewording the `sentence` changes no verdict."""
+    """One problem that a probe has found in the system under test.
+
+    The `sentence` is only for people: rewording it changes no verdict.
+    """
 
     kind: ProblemKind
     sentence: str
@@ -51,33 +54,33 @@ class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """All nodes that the problem is known to be about."""
+        """All nodes that a probe's problem is known to be about."""
         return (self.node, *self.peers) if self.node else self.peers
 
     @classmethod
     def down(cls, node: str, status: str) -> Problem:
-        """Return the problem of a node with a status such as `is paused`."""
+        """Return a problem saying that a node is down, with a status such as `is paused`."""
         return cls(ProblemKind.DOWN, f"{node} {status}", node)
 
     @classmethod
     def behind(cls, node: str, *peers: str) -> Problem:
-        """Return the problem of nodes that lack some data."""
+        """Return a problem saying that the given nodes have not caught up with the data."""
         sentence = f"{', '.join([node, *peers])} had not caught up"
         return cls(ProblemKind.BEHIND, sentence, node, peers=peers)
 
     @classmethod
     def unreadable(cls, node: str, error: str) -> Problem:
-        """Return the problem of a node whose data could not be read."""
+        """Return a problem saying that a node's data could not be read."""
         return cls(ProblemKind.UNREADABLE, f"{node} cannot be read: {error}", node)
 
 
 def reported(lines: Iterable[object]) -> list[Problem]:
-    """Return a problem for each line that a user's function returned."""
+    """Turn each line that a user's probe function returned into a `Problem`."""
     return [Problem(ProblemKind.REPORTED, line, output=line) for line in map(str, lines)]
 
 
 def sentences(problems: Iterable[Problem]) -> tuple[str, ...]:
-    """Return the problems as they are shown to people."""
+    """Return the sentence that describes each of a probe's problems to the user."""
     return tuple(problem.sentence for problem in problems)
 
 

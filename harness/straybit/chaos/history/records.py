@@ -44,9 +44,9 @@ AUDIT_PROBE = "read"
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):
-    """The record of one fault, from its beginning to its end.
+    """The record of one fault in a trial, from its beginning to its end.
 
-    `Fault` describes the fields that both have.
+    The class `Fault` documents the fields that it shares with this record.
     """
 
     name: str
@@ -81,13 +81,13 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
 
     @property
     def emptied_services(self) -> tuple[str, ...]:
-        """The services whose new containers have started without their data."""
+        """The services that got new containers in this fault, and started without data."""
         cause = self.diagnosis
         return cause.services if cause and cause.kind is CauseKind.DATA_LEFT_BEHIND else ()
 
 
 class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A `Step`, with the name of its fault."""
+    """The stored form of one step of a trial's plan: a fault's name, start and duration."""
 
     fault: str
     at_s: float = 0.0
@@ -97,9 +97,9 @@ class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Halt(msgspec.Struct, frozen=True):
-    """The reason why a maintenance operation stopped early.
+    """The reason why a maintenance operation, such as a rolling restart, stopped early.
 
-    `since` is when the node that held it up had started.
+    `since` is the start time of the node that held the operation up.
     """
 
     reason: str
@@ -109,7 +109,7 @@ class Halt(msgspec.Struct, frozen=True):
 
 
 class CommandPeriod(msgspec.Struct, frozen=True):
-    """A command that the test ran in a node. Its text is not kept."""
+    """The record of when the test ran a command in a node. The command's text is not kept."""
 
     node: str
     began: float
@@ -117,9 +117,9 @@ class CommandPeriod(msgspec.Struct, frozen=True):
 
 
 class ClientAnswer(msgspec.Struct, frozen=True):
-    """An answer that a client got, with its verdict.
+    """A reply that a client got in a trial, with the verdict on whether it was right.
 
-    After the stage FAULT, clients only read back what they wrote.
+    Once the fault has ended, clients only read back what they wrote.
     """
 
     stage: TrialStage
@@ -140,14 +140,14 @@ class ProbeResult(msgspec.Struct, frozen=True):
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A line for each failure."""
+        """A sentence for each problem that the probe has found."""
         return sentences(self.failures)
 
 
 class ProbeRound(msgspec.Struct, frozen=True):
-    """One round of probes, which tries to show that the system works.
+    """One pass through the probes that check whether the system under test works.
 
-    It has at least one result.
+    It has the result of at least one probe.
     """
 
     stage: TrialStage
@@ -155,28 +155,29 @@ class ProbeRound(msgspec.Struct, frozen=True):
 
     @property
     def began(self) -> float:
-        """When the round's first probe began."""
+        """The time at which this pass through the probes began."""
         return self.results[0].began
 
     @property
     def is_audit(self) -> bool:
-        """Whether the round read the workload's data back."""
+        """Whether this pass through the probes read all of the workload's data back."""
         return self.results[0].name == AUDIT_PROBE
 
     @property
     def failures(self) -> tuple[Problem, ...]:
-        """The problems that the round's probes found."""
+        """The problems that were found in this pass through the probes."""
         return tuple(problem for result in self.results for problem in result.failures)
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A line for each failure."""
+        """A sentence for each problem that was found in this pass through the probes."""
         return sentences(self.failures)
 
 
 class Damage(msgspec.Struct, frozen=True, order=True):
-    """A `value` at `service` that differs from the baseline value, `was` (empty if none).
+    """A value in a service's state that differs from the one in the baseline run.
 
+    `was` is the baseline value, or empty if there was none.
     If `is_missing` is true, `value` is what the service should hold and does not.
     """
 
@@ -195,16 +196,19 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return description
 
     def as_problem(self) -> Problem:
-        """Return this damage as a probe's problem. The facts and their values are the user's."""
+        """Convert a wrong or missing value in a service's state into a probe's `Problem`.
+
+        The value and its name count as output of the user's own command.
+        """
         kind = ProblemKind.BEHIND if self.is_missing else ProblemKind.WRONG_STATE
         output = f"{self.fact} {self.value} {self.was}".rstrip()
         return Problem(kind, str(self), self.service, output=output)
 
 
 class SentOn(msgspec.Struct, frozen=True, kw_only=True):
-    """A wrong value that a node passed on in a later message.
+    """A wrong value that a flip caused, and that a node passed on in a later message.
 
-    `receipt` is the number of the flip that made it.
+    `receipt` is the number of that flip's receipt.
     """
 
     receipt: int
@@ -236,12 +240,12 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def unresponsive(self) -> tuple[str, ...]:
-        """The services that should have answered, and did not."""
+        """The services that did not report their current state, although they should have."""
         return tuple(service for service in self.silent if service not in self.down)
 
     @property
     def failures(self) -> tuple[Problem, ...]:
-        """Each reason why a system with this state has not recovered."""
+        """A problem for each wrong or missing value, and each service of unknown state."""
         problems = [damage.as_problem() for damage in (*self.wrong, *self.missing)]
         for service in self.unresponsive:
             kind = ProblemKind.BEHIND if service in self.lagging else ProblemKind.UNREADABLE
@@ -251,11 +255,11 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A line for each failure."""
+        """A sentence for each wrong or missing value, and each service of unknown state."""
         return sentences(self.failures)
 
     def why_unknown(self, service: str) -> str:
-        """Return a line that says why the state of a silent service is unknown."""
+        """Return a sentence that says why a service's state could not be read."""
         if service in self.errors:
             return f"{service} cannot be checked: {self.errors[service]}"
         return f"{service} is behind" if service in self.lagging else f"{service} does not answer"
@@ -274,7 +278,10 @@ class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
-    """The worst load that the machine's `Watch` saw, and when the system lost time."""
+    """The worst load on the test machine during a trial, and the delays that it caused.
+
+    The figures come from a `Watch` of the machine.
+    """
 
     late_s: float = 0.0
     taken: float = 0.0
@@ -293,19 +300,25 @@ class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def was_busy(self) -> bool:
-        """Whether the machine had any kind of load."""
+        """Whether the test machine stalled or was busy with other work during the trial."""
         return bool(self.excuse or self.overload or self.crowding)
 
 
 class Doubt(msgspec.Struct, frozen=True):
-    """A reason why a trial proves nothing, given by its caller. `host` blames the machine."""
+    """A reason why a trial proves nothing, added by the code that ran the trial.
+
+    `host` is true if the test machine is to blame.
+    """
 
     why: str
     host: bool = False
 
 
 class DamagedAnswer(msgspec.Struct, frozen=True):
-    """Damage that clients found in a trial, and whether that trial had written the resource."""
+    """Damaged data that a client read back in a trial, with the request that returned it.
+
+    `was_written` says whether that same trial had written the data.
+    """
 
     request: str
     damage: str
@@ -313,7 +326,7 @@ class DamagedAnswer(msgspec.Struct, frozen=True):
 
 
 class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
-    """What the checkers must know about a system to interpret its history."""
+    """Properties of the system under test, such as its clock speed, that affect verdicts."""
 
     slow_motion: int = 1
     time_scale: float = 1.0
@@ -330,7 +343,7 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class WriteTrace(msgspec.Struct, frozen=True, kw_only=True):
-    """What the application still showed about its writes, after a trial had failed."""
+    """Clues from a failed trial about where an application lost its writes, and why."""
 
     advice: dict[str, tuple[Advice, ...]] = {}
     """Where the writes were lost, for each store that stands for the application."""
@@ -470,16 +483,16 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def periods(self) -> list[FaultPeriod]:
-        """All faults: those of the trial, and those that the test applied by other means."""
+        """All faults during a trial: its own, and those that the test applied by other means."""
         return [*self.faults, *self.side_faults]
 
     def layouts_of(self, model: DataModel) -> list[StoreLayout]:
-        """Return the layouts of the stores on which one workload ran."""
+        """Return the records of how one kind of workload used each store in the trial."""
         return [layout for layout in self.workloads if layout.model is model]
 
     @property
     def usual_layouts(self) -> list[StoreLayout]:
-        """The layouts of the workloads that every trial runs."""
+        """The records of how the default workloads, of keys and messages, used each store."""
         return [layout for layout in self.workloads if layout.model.is_usual]
 
     @property
@@ -495,7 +508,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def receipts(self) -> list[Receipt]:
-        """The proxy's receipts for the trial's faults, in order."""
+        """The receipts that straybit's proxy made for the trial's faults, in order."""
         receipts: list[Receipt] = []
         for period in self.faults:
             receipts += [receipt for receipt in period.receipts if isinstance(receipt, Receipt)]
@@ -503,16 +516,19 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def effects(self) -> list[str]:
-        """Lines on what the trial's faults have done to disks, and on each full copy."""
+        """Sentences on what the trial's faults did to disks, and on each forced resync."""
         effects = [period.effect for period in self.faults if period.effect]
         return [*effects, *map(str, self.full_copies)]
 
     def rounds(self, stage: TrialStage) -> list[ProbeRound]:
-        """Return the rounds of probes in a stage."""
+        """Return each pass through the probes in one phase of a trial, such as recovery."""
         return [probes for probes in self.probes if probes.stage is stage]
 
     def last_state(self, stage: TrialStage) -> StateReading:
-        """Return the last reading of a stage, or one without differences if there is none."""
+        """Return the last comparison of the services' state in one phase of a trial.
+
+        If that phase has none, return a comparison without differences.
+        """
         for reading in reversed(self.states):
             if reading.stage is stage:
                 return reading

@@ -13,9 +13,9 @@ MAX_EXITS = 3
 
 
 class RotChange(msgspec.Struct, frozen=True):
-    """A change of up to 16 bytes at an offset of a file, in hexadecimal.
+    """Up to 16 bytes that bit rot changed at an offset of a file, before and after, in hex.
 
-    `after` is empty where a file was cut.
+    `after` is empty where a file was truncated.
     """
 
     offset: int
@@ -24,7 +24,10 @@ class RotChange(msgspec.Struct, frozen=True):
 
 
 class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
-    """Proof of damage to one file. There is a change for each copy of the data in that file."""
+    """The proof that straybit applied bit rot to one file.
+
+    `changes` has an entry for each place in that file that held the targeted data.
+    """
 
     node: str
     path: str
@@ -39,7 +42,10 @@ class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ReadResult(StrEnum):
-    """The result of reading data that was stored before the bit rot. The worst comes first."""
+    """The result of reading data that was stored before a bit rot fault.
+
+    The members are ordered from worst to best.
+    """
 
     WRONG = "returned wrong data"
     MISSING = "lacked acknowledged data"
@@ -67,7 +73,7 @@ class RotRead(msgspec.Struct, frozen=True):
 
 
 class RotRound(msgspec.Struct, frozen=True, kw_only=True):
-    """One round of checks after bit rot: health probes, the file's status, and reads."""
+    """One pass of checks after bit rot: health probes, the damaged file's status, and reads."""
 
     began: float
     ended: float
@@ -78,23 +84,23 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the damaged node has exited, and is not coming back."""
 
     def reads_with(self, *results: ReadResult) -> list[RotRead]:
-        """Return the reads that had one of these results."""
+        """Return the reads in this check after bit rot that had one of the given results."""
         return [read for read in self.reads if read.result in results]
 
     @property
     def shortcomings(self) -> tuple[str, ...]:
-        """Why the system had not recovered: its problems, and data that is still missing."""
+        """Why the system had not recovered from bit rot: failures, and data still missing."""
         return (*self.problems, *map(str, self.reads_with(ReadResult.MISSING)))
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A line for each failed probe and each failed read in this round."""
+        """A sentence for each probe and each read that failed in this check after bit rot."""
         failures = (read for read in self.reads if read.has_failed)
         return (*self.unhealthy, *map(str, failures))
 
 
 class RotHistory(msgspec.Struct, kw_only=True):
-    """One damaged file, and what was seen of it."""
+    """The record of one file with bit rot, and of the probes and reads that followed."""
 
     receipt: RotReceipt
     service: str
@@ -121,5 +127,5 @@ class RotHistory(msgspec.Struct, kw_only=True):
 
     @property
     def is_down(self) -> bool:
-        """Whether the damaged node had exited for good when it was last seen."""
+        """Whether the node with bit rot had exited for good when it was last checked."""
         return bool(self.rounds) and self.rounds[-1].is_down

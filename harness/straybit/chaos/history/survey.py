@@ -11,7 +11,7 @@ SINGLE_COPY = "is on only one node"
 
 
 class NodeRole(StrEnum):
-    """A node's part in the replication of straybit's data."""
+    """A node's role in replicating the data that straybit writes, such as leader."""
 
     LEADER = "leader"
     FOLLOWER = "follower"
@@ -39,7 +39,7 @@ class Dataset(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class NodeSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What one node of a store reported about itself.
+    """What one node of a store reported about its version, role and settings.
 
     The `settings` are those in force for straybit's data.
     """
@@ -58,9 +58,9 @@ class NodeSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class StoreSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What all nodes of a store reported about themselves.
+    """What all nodes of a store reported about their versions, roles and settings.
 
-    `described` has the description's settings for durability.
+    `described` has the durability settings that the description gives for the store.
     """
 
     name: str
@@ -88,5 +88,5 @@ class StoreSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     @property
     def is_unsharded(self) -> bool:
-        """Whether every node is known to be responsible for every write."""
+        """Whether every node of a store is known to keep all data, and not just a shard."""
         return all(node.is_sharded is False for node in self.nodes.values())

@@ -6,12 +6,15 @@ import msgspec
 
 
 def name_change(owner: str, place: str) -> str:
-    """Return the name by which `accept_gaps` accepts what an update does to a place."""
+    """Return the name that users list in `accept_gaps` to accept a change from an update.
+
+    `place` is the table, column, folder or page that the application's update has changed.
+    """
     return f"update:{owner}:{place}"
 
 
 class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """A column that lost `count` of its `total` values in an update."""
+    """A database column that lost `count` of its `total` values in an application's update."""
 
     table: str
     column: str
@@ -30,12 +33,15 @@ class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def place(self) -> str:
-        """The name of the place with the loss: the column, or the table if it lost everything."""
+        """The name of the column that lost values, or of its table if that lost them all."""
         return self.table if self.is_of_table else f"{self.table}.{self.column}"
 
 
 class HiddenValues(msgspec.Struct, frozen=True):
-    """A page that no longer shows `count` of its `total` values, though they are stored."""
+    """A web page that no longer shows `count` of its `total` values after an update.
+
+    The values are still stored.
+    """
 
     service: str
     page: str
@@ -44,7 +50,7 @@ class HiddenValues(msgspec.Struct, frozen=True):
 
 
 class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What an update did to the values that one database had."""
+    """What an update of the application did to the values in one database."""
 
     name: str
     compared: int = 0
@@ -69,5 +75,5 @@ class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
 
     @property
     def lost(self) -> int:
-        """How many values can no longer be found anywhere."""
+        """How many of a database's values can no longer be found anywhere after an update."""
         return sum(loss.count for loss in self.losses)

@@ -13,14 +13,17 @@ _NAME = re.compile(rf"{VISITOR}(?:/(?P<subject>[\w.-]+))?")
 
 
 def names_visitor(name: str) -> bool:
-    """Return whether a name is that of the visitor, or of one of its pairs of commands."""
+    """Return whether a node name refers to the visitor, as `visitor` or `visitor/upload` do.
+
+    The second form names one of the visitor's pairs of `write` and `read` commands.
+    """
     return bool(_NAME.fullmatch(name))
 
 
 def name_visit(file: str, *, is_alone: bool) -> str:
-    """Return the node of a visit: `visitor/upload` for visit-upload.yaml.
+    """Return the node name for a recorded visit, such as `visitor/upload` for visit-upload.yaml.
 
-    That of visit.yaml is the visitor itself, if no commands have this name.
+    The file visit.yaml gets the plain name `visitor`, unless the user's commands have that name.
     """
     subject = re.sub(r"[^\w.-]+", "-", PurePath(file).stem).removeprefix("visit-")
     return VISITOR if subject == "visit" and is_alone else f"{VISITOR}/{subject}"
