@@ -15,7 +15,7 @@ from straybit.journal.storms import RoundRecovery, RoundVerdict, StormRecord, St
 class KindCoverage:
     """A storm's statistics for one kind of fault.
 
-    The recoveries are those of the rounds in which that kind ended last.
+    `recoveries` come from the rounds in which a fault of that kind was the last to end.
     """
 
     applied: int = 0
@@ -25,13 +25,13 @@ class KindCoverage:
 
     @property
     def median_s(self) -> float | None:
-        """The median time of a recovery, by the upper bounds."""
+        """The median recovery time after this kind of fault, using each one's upper bound."""
         times = [recovery.at_most_s for recovery in self.recoveries]
         return statistics.median(times) if times else None
 
     @property
     def slowest_s(self) -> float | None:
-        """The longest time of a recovery, by the upper bounds."""
+        """The longest recovery time after this kind of fault, using each one's upper bound."""
         return max((recovery.at_most_s for recovery in self.recoveries), default=None)
 
     def __str__(self) -> str:
@@ -48,7 +48,7 @@ class KindCoverage:
 
 
 def coverage_by_kind(storm: StormRecord) -> dict[str, KindCoverage]:
-    """Return the coverage of each kind of fault, also of those that were never reached."""
+    """Return a storm's statistics for each kind of fault, even those that it never applied."""
     by_kind = defaultdict(KindCoverage, {kind: KindCoverage() for kind in storm.kinds})
     for round_ in storm.rounds:
         for fault in round_.faults:
@@ -62,21 +62,21 @@ def coverage_by_kind(storm: StormRecord) -> dict[str, KindCoverage]:
 
 
 def unproven_rounds(storm: StormRecord) -> dict[int, str]:
-    """Return the reason of each round without a verdict, by its number."""
+    """Return, by round number, why each of a storm's unproven rounds has no verdict."""
     return {one.number: one.reason for one in storm.rounds if one.verdict is RoundVerdict.UNPROVEN}
 
 
 def untimed_rounds(storm: StormRecord) -> dict[int, str]:
-    """Return why no recovery was timed, by number, for each round that otherwise passed."""
+    """Return, by round number, why a storm's passed rounds have no measured recovery time."""
     passed = (one for one in storm.rounds if one.verdict is RoundVerdict.PASSED)
     return {one.number: one.why_untimed for one in passed if one.why_untimed}
 
 
 def telling_rounds(storm: StormRecord) -> list[int]:
-    """Return the numbers of the rounds with faults.
+    """Return the numbers of the rounds with faults that count towards a storm's verdict.
 
-    Quick kills would outvote the others, so they only count if there are no others. Quick kills
-    would outvote the others, so they count alone.
+    Rounds that only kill nodes and restart them at once would outnumber the others, so they count
+    only if there are no others.
     """
     with_faults = [round_ for round_ in storm.rounds if round_.kinds]
     long = [round_ for round_ in with_faults if not round_.is_quick]
@@ -84,7 +84,11 @@ def telling_rounds(storm: StormRecord) -> list[int]:
 
 
 def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate: str) -> str:
-    """Return a sentence if most rounds with faults have one of these reasons, or else ""."""
+    """Return a sentence saying that most of a storm's rounds have a flaw, or "" if not.
+
+    `reasons` explains the flaw of each affected round, by its number.
+    Only rounds with faults count.
+    """
     numbers = telling_rounds(storm)
     affected = [number for number in numbers if number in reasons]
     if 2 * len(affected) <= len(numbers):
@@ -98,7 +102,7 @@ def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate:
 
 
 def describe_storm(storm: StormRecord) -> Iterator[str]:
-    """Yield the lines that say what a storm has covered."""
+    """Yield the lines of a storm's summary: its rounds, its faults, and what it left out."""
     yield _describe_rounds(storm)
     if effort := describe_effort(storm):
         yield effort
@@ -117,7 +121,7 @@ def describe_storm(storm: StormRecord) -> Iterator[str]:
 
 
 def describe_effort(storm: StormRecord) -> str:
-    """Return one line with the numbers of faults and operations, or "" if there were none."""
+    """Return a line that counts a storm's faults and requests, or "" if there were none."""
     faults = sum(len(round_.faults) for round_ in storm.rounds)
     succeeded = sum(round_.succeeded for round_ in storm.rounds)
     operations = succeeded + sum(round_.failed for round_ in storm.rounds)
@@ -147,7 +151,7 @@ def _describe_rounds(storm: StormRecord) -> str:
 
 
 def describe_round(round_: StormRound) -> str:
-    """Return one line with the plan and the result of a round."""
+    """Return one line with the faults and the result of one round of a storm."""
     result = str(round_.verdict)
     if round_.reason:
         result += f": {round_.reason.splitlines()[0]}"

@@ -44,9 +44,9 @@ QUICK_KILLS = 24
 
 @dataclass(frozen=True)
 class DrawnStep:
-    """A drawn step of a round, whose victims are positions in a list of nodes.
+    """One randomly chosen fault of a storm's round, with its target nodes and its timing.
 
-    `seed` is for the other choices of its kind.
+    `victims` are positions in a list of nodes. `seed` is for the fault's other random choices.
     """
 
     kind: FaultKind
@@ -60,12 +60,12 @@ class DrawnStep:
 
     @property
     def until_s(self) -> float:
-        """The time at which the step ends."""
+        """The time in seconds at which this planned fault ends."""
         return self.at_s + self.for_s
 
 
 class _Timing(Enum):
-    """When a fault begins, relative to the previous one."""
+    """When a storm's fault begins, relative to the previous fault of its round."""
 
     DURING = auto()
     AT_ITS_END = auto()
@@ -82,12 +82,13 @@ def draw_rounds(
     quick: FaultKind | None = None,
     has_time_to_open: Callable[[], bool] = lambda: True,
 ) -> Iterator[list[DrawnStep]]:
-    """Yield the drawn steps of each round, without end.
+    """Yield the randomly chosen faults of each round of a storm, without end.
 
-    The kinds in `first` come before the others.
+    The kinds of fault in `first` come before the others.
 
-    `quick` is the kind of the quick kills, if there are to be any.
-    The opening has one, and more while it `has_time_to_open`. That changes no later round.
+    `quick` is the kind of fault for kills with an immediate restart, if there are to be any.
+    The storm opens with one of those, and with more while `has_time_to_open` returns true.
+    Their number changes no later round.
     """
     dice = random.Random(seed)
     drawer = _Drawer(dice, kinds, node_count, hold_s)
@@ -143,7 +144,7 @@ def _deck(dice: random.Random, cards: Sequence[T]) -> Iterator[T]:
 
 
 class _Drawer:
-    """Draws the victims and the times of faults of the given kinds."""
+    """Randomly chooses the target nodes and the timing of a storm's faults."""
 
     def __init__(
         self,
@@ -161,24 +162,24 @@ class _Drawer:
         self._timings = _deck(dice, list(_Timing))
 
     def introduce(self, kind: FaultKind) -> DrawnStep:
-        """Return the first fault of a kind."""
+        """Plan the first fault of a given kind in a storm, which gets a round to itself."""
         for_s = self._hold_s[-1] if kind.provokes_failover else self._usual_s
         step = self._step(kind, self._victims(kind.aims[0]), LEAD_IN_S, for_s)
         return replace(step, is_introduction=True)
 
     def aimed(self, kind: FaultKind, aim: Aim, at_s: float) -> DrawnStep:
-        """Return a step of this kind and aim, with a drawn duration."""
+        """Plan a fault of a given kind, with a random duration, on nodes chosen by `aim`."""
         return self._step(kind, self._victims(aim), at_s, next(self._holds[kind]))
 
     def after_restart(self, restarting: FaultKind, kind: FaultKind) -> list[DrawnStep]:
-        """Return a quick restart of one node, and then a fault of another."""
+        """Plan a storm round in which one node restarts, and then another one has a fault."""
         order = self._dice.sample(self._nodes, len(self._nodes))
         restart = self._step(restarting, order[:1], LEAD_IN_S, self._hold_s[0])
         fault = self._step(kind, order[-1:], LEAD_IN_S, self._usual_s)
         return [restart, replace(fault, when_back=True)]
 
     def combine(self, kind: FaultKind, followers: Sequence[FaultKind]) -> list[DrawnStep]:
-        """Return faults that overlap, or follow each other closely."""
+        """Plan a storm round whose faults overlap, or follow each other closely."""
         finished: list[DrawnStep] = []
         steps = [self._any_step(kind, LEAD_IN_S)]
         for follower in followers:
@@ -193,9 +194,9 @@ class _Drawer:
         return [*finished, *steps]
 
     def _overlap(self, steps: Sequence[DrawnStep], kind: FaultKind) -> list[DrawnStep]:
-        """Add a fault that begins in the middle of the last step.
+        """Return a round's planned faults, plus one that begins in the middle of the last.
 
-        Return nothing if no node is left for it.
+        Return an empty list if every node already has a fault at that time.
         """
         at_s = steps[-1].at_s + steps[-1].for_s / 2
         active = [step for step in steps if step.until_s > at_s]

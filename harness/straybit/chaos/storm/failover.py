@@ -11,7 +11,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class Failover:
-    """A watch for a follower that takes over from the leader that a fault hits.
+    """Detects that a follower has taken over from a leader that a fault has hit.
 
     Create it before the fault, since a store with shards has other leaders already.
     """
@@ -25,9 +25,9 @@ class Failover:
         self._successors: set[str] = set()
 
     def has_happened(self) -> bool:
-        """Return whether a former follower has led in two calls in a row.
+        """Return whether a former follower was the leader at this call and the previous one.
 
-        By the second call, it has had time to take writes.
+        By the second call, the new leader has had time to take writes.
         """
         earlier, self._successors = self._successors, self._leaders_among(self._followers)
         return bool(earlier & self._successors)

@@ -26,7 +26,10 @@ MakeValues = Callable[[list[str], list[str], random.Random], Values]
 
 
 class Aim(Enum):
-    """The choice of nodes that a fault hits. Without a leader, any node takes its place."""
+    """Which nodes a storm's fault hits: one, the leader, a minority or all.
+
+    If the store has no leader, any node is hit instead.
+    """
 
     NODE = auto()
     LEADER = auto()
@@ -42,9 +45,9 @@ _ANY = (*_SOME, Aim.NODE, Aim.EVERYBODY)
 
 @dataclass(frozen=True, eq=False)
 class FaultKind:
-    """One kind of fault that a storm can draw, and how to make it.
+    """One kind of fault that a storm can choose, and the function that creates it.
 
-    Its first round has the first of its `aims`.
+    `aims` are the ways to choose its target nodes. Its first round uses the first of them.
     """
 
     name: str
@@ -101,9 +104,9 @@ DEFAULT_FAULTS = (Kill, Pause, Isolate, Split, OneWayCut, PacketLoss)
 
 
 def kind_of(fault: type | FaultValue | Flip) -> FaultKind:
-    """Return the kind of a fault, or of a class of faults.
+    """Return the `FaultKind` with which a storm schedules a fault, or a class of faults.
 
-    A complete fault, such as a flip, keeps its own aim.
+    A fault that has all its arguments, such as a flip, keeps its own target.
     """
     if isinstance(fault, type):
         return KINDS[fault]

@@ -21,7 +21,7 @@ from straybit_faults.flip import FlipIdError
 
 @dataclass(frozen=True)
 class RoundPlan:
-    """The steps of one round, and how a test would write them."""
+    """The timed faults of one round of a storm, and their form as the source of a test."""
 
     steps: Sequence[Step] = ()
     source: PlanSource | None = None
@@ -31,13 +31,13 @@ class RoundPlan:
 
     @property
     def is_quick(self) -> bool:
-        """Whether the round only has kills whose nodes start again at once."""
+        """Whether this storm round only kills nodes and starts them again at once."""
         are_quick = (isinstance(step.fault, Kill) and step.for_s == 0 for step in self.steps)
         return bool(self.steps) and all(are_quick)
 
 
 def repeat_plan(plan: Plan | Callable[[], Plan]) -> Iterator[RoundPlan]:
-    """Yield a test's own plan without end."""
+    """Yield the faults that a test has planned itself, for each round of a storm, forever."""
     while True:
         values = plan() if callable(plan) else plan
         if not values or not isinstance(values, list | tuple):
@@ -46,9 +46,9 @@ def repeat_plan(plan: Plan | Callable[[], Plan]) -> Iterator[RoundPlan]:
 
 
 class DrawnPlans:
-    """The faults that a storm can have on one target.
+    """Plans a storm's random rounds from the faults that the system under test supports.
 
-    Raises FlipIdError if there are none, or if no node can have one that the test has named.
+    Raises FlipIdError if it supports none, or if no node supports a fault that the test has named.
     """
 
     def __init__(self, storm: Storm, site: Site) -> None:
@@ -92,7 +92,7 @@ class DrawnPlans:
         return kind.make([node], others, random.Random(0))
 
     def prepare(self) -> None:
-        """Prepare the faults of disks before any data is written, since that syncs the disks."""
+        """Prepare a storm's disk faults before any data is written, since that syncs disks."""
         for kind in self.named:
             for value in self._values_for(kind, self.victims[kind][0]):
                 for fault in bind(value, self._site):
@@ -102,9 +102,10 @@ class DrawnPlans:
     def draw(
         self, seed: int, *, counts_rounds: bool, has_time_to_open: Callable[[], bool]
     ) -> Iterator[RoundPlan]:
-        """Yield plans without end. Each is aimed at the leader of that moment.
+        """Yield the plan of each storm round without end, based on the current leader.
 
-        If the storm `counts_rounds` instead of seconds, it spends none of them on quick kills.
+        If `counts_rounds` is true, the storm is limited by rounds instead of seconds, and spends
+        none of them on kills with an immediate restart.
         """
         kinds = list(self.victims)
         has_quick_kills = KINDS[Kill] in kinds and self._chooses_times and not counts_rounds
@@ -136,9 +137,9 @@ class DrawnPlans:
                 yield RoundPlan(steps, source, [step.kind for step in drawn], failover)
 
     def _failover_after(self, step: DrawnStep, order: Sequence[str]) -> Failover | None:
-        """Return a watch for the failover that may end a step early, or None.
+        """Return a `Failover` that ends a fault early once a new leader is up, or None.
 
-        Faults that the test has named keep their time.
+        Faults that the test has named always last for their full time.
         """
         may_end = step.is_introduction and self._chooses_times and step.kind not in self.named
         if not may_end or 0 not in step.victims:
@@ -162,14 +163,17 @@ class DrawnPlans:
         return leader
 
     def _leader_candidates(self) -> Collection[str]:
-        """Return all nodes of the store that has a leader.
+        """Return all nodes of the store whose leader a storm aims at.
 
-        A storm on only some of them still asks all, since any one may lead.
+        Any of them may lead, so a storm asks them all, even if it hits only some.
         """
         return self._site.store_with_leader(self.nodes).nodes
 
     def _name_of_leaders_store(self) -> str | None:
-        """Return the argument with which `cluster.leader` finds the same leader."""
+        """Return the store name to pass to `cluster.leader` to get the storm's leader.
+
+        Return None if that is the default store.
+        """
         store = self._site.store_with_leader(self.nodes)
         return None if store is self._site.store_with_leader() else store.name
 
@@ -192,9 +196,9 @@ class DrawnPlans:
         return steps
 
     def _as_group(self, nodes: Collection[str]) -> list[str]:
-        """Return the name of the group with exactly these nodes, or else the nodes.
+        """Return the name of the node group that has exactly these nodes, or else the nodes.
 
-        Only a group loses its power at one moment.
+        A power failure hits several nodes at the same moment only if it names their group.
         """
         groups = (name for name, members in self._site.groups.items() if {*members} == {*nodes})
         return list(groups)[:1] or list(nodes)

@@ -39,9 +39,9 @@ FIRST_PAUSE_S = 2.0
 
 
 class Rounds:
-    """The runner of a storm's rounds, which adds each to the storm's record.
+    """Runs the rounds of a storm, and adds the result of each to the storm's record.
 
-    `new_trial` takes the steps and the title of a round.
+    `new_trial` creates the trial for a round from its planned faults and its title.
     """
 
     def __init__(
@@ -64,18 +64,18 @@ class Rounds:
 
     @property
     def finished(self) -> list[int]:
-        """The numbers of the rounds that have run to their end."""
+        """The numbers of the storm's rounds that have run to their end."""
         return list(self._histories)
 
     def history_of(self, number: int) -> TrialHistory:
-        """Return the whole history of a finished round."""
+        """Return the history of a finished storm round, with its request log decompressed."""
         history = self._histories[number]
         if number not in self._packed_logs:
             return history
         return msgspec.structs.replace(history, log=unpack(self._packed_logs[number]))
 
     def _pack_last_log(self) -> None:
-        """Compress the log of the last round.
+        """Compress the request log of the storm's latest round, to save memory.
 
         The test keeps each trial, and the logs of a long storm would fill the memory.
         """
@@ -85,10 +85,13 @@ class Rounds:
             self._histories[number].log = []
 
     def play(self, plan: RoundPlan, review: Callable[[TrialHistory], str]) -> StormRound:
-        """Run a round. `review` returns how its history fails an expectation, if it does.
+        """Run one round of a storm, and return its record.
 
-        Raises LateHarmError if the system has broken since the previous round,
-        and InvalidTrial if the storm cannot go on.
+        `review` gets the round's history, and returns how it fails the test's expectations, if it
+        does.
+
+        Raises LateHarmError if the system has broken since the previous round, and InvalidTrial if
+        the storm cannot go on.
         """
         self._pack_last_log()
         clock = self._site.clock
@@ -113,7 +116,7 @@ class Rounds:
         return round_
 
     def _has_other_cause(self, since: float, *, load: str) -> bool:
-        """Return whether a limit or the machine may keep a round from beginning."""
+        """Return whether a resource limit or the test machine may be blocking a storm round."""
         system = self._site.system
         assert system is not None, "rounds have run on it"
         last = self._histories[max(self._histories)]
@@ -184,7 +187,7 @@ class Rounds:
         return round_
 
     def _require_no_exit_before(self, history: TrialHistory) -> None:
-        """Raise LateHarmError if a service has crashed between two rounds.
+        """Raise LateHarmError if a service has crashed between two rounds of a storm.
 
         A restart policy can hide such a crash from both rounds.
         """
@@ -196,9 +199,10 @@ class Rounds:
         self._exit_count = sum(exit.t < history.start or exit in history.exits for exit in exits)
 
     def _require_unharmed(self, round_: StormRound, findings: TrialFindings) -> None:
-        """Raise InvalidTrial if a round without a verdict saw harm, or must end the storm.
+        """Raise InvalidTrial if a storm round without a verdict must end the whole storm.
 
-        No later pass can make up for harm that the machine may have caused.
+        That is so if the round saw harm: the machine may have caused it, but no later pass can make
+        up for it. It is also so if a node refused a damaged file, or parallel tests caused a delay.
         """
         if choose_retry(findings) is Retry.SLOWER:
             self.retry = Retry.SLOWER
@@ -217,9 +221,9 @@ class Rounds:
             self.require_solitude(round_.number, round_.reason)
 
     def require_solitude(self, number: int, doubt: str) -> None:
-        """Raise InvalidTrial if other tests may be why a round has missed a limit.
+        """Raise InvalidTrial if parallel tests may be why a storm round missed a time limit.
 
-        They excuse any delay, so the other rounds must not outvote this one.
+        Their load can explain any delay, so the rounds that passed must not outweigh this one.
         """
         if self._histories[number].load.crowding:
             raise InvalidTrial(f"round {number} of the storm: {doubt}", retry=Retry.SLOWER)

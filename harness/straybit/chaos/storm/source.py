@@ -41,9 +41,9 @@ def plan():
 
 @dataclass(frozen=True)
 class PlanSource:
-    """The steps of a round, in the form in which they are printed as a test.
+    """The faults of a storm round, in the form in which they are printed as a test.
 
-    If there are nodes in `leader_among`, the steps name positions in that list.
+    If `leader_among` has nodes, the faults refer to them by position, with the leader first.
     """
 
     steps: Sequence[Step]
@@ -53,14 +53,14 @@ class PlanSource:
 
 
 class _Expression(str):
-    """A text that `repr` does not quote."""
+    """A string that `repr` prints without quotes, for use in generated source code."""
 
     __slots__ = ()
     __repr__ = str.__str__
 
 
 def positions_as_source(count: int) -> list[str]:
-    """Return names for nodes that print as `nodes[0]`, `nodes[1]`, and so on."""
+    """Return placeholders for nodes that generated code shows as `nodes[0]`, `nodes[1]`, etc."""
     return [_Expression(f"nodes[{position}]") for position in range(count)]
 
 
@@ -73,9 +73,9 @@ def write_test(
     options: str,
     repetitions: int = REPETITIONS,
 ) -> str:
-    """Return the source of a test module that repeats one round.
+    """Return the source of a test module that repeats one round of a storm.
 
-    `expectations` are method calls, and `options` are arguments of the trial.
+    `expectations` are method calls on the trial, and `options` are arguments of the trial.
     """
     steps = "\n".join(f"{_write_step(step)}," for step in plan.steps)
     definition = _FIXED_PLAN.format(steps=_indent(steps, 1))
@@ -118,7 +118,10 @@ def _indent(text: str, levels: int) -> str:
 
 
 def describe_plan(steps: Sequence[Step]) -> str:
-    """Describe a plan, as in `Kill(host='a') for 1 s; when back, Pause(host='b') for 5 s`."""
+    """Describe the planned faults of a storm round in one line.
+
+    An example is `Kill(host='a') for 1 s; when back, Pause(host='b') for 5 s`.
+    """
     text = ""
     for previous, step in zip([None, *steps], steps, strict=False):
         text += f"{_conjunction(previous, step)}{step.fault}{_duration(step)}"

@@ -144,17 +144,18 @@ class StormTrial:
                 return
 
     def _has_time_to_open(self) -> bool:
-        """Return whether the storm has time for another of its opening kills.
+        """Return whether a storm has time for one more of the quick kills that it begins with.
 
-        The opening leaves half of a short storm to the other kinds of fault, if it has any.
+        Those leave half of a short storm to the other kinds of fault, if it has any.
         """
         record = self.record
         return len(record.kinds) == 1 or 2 * self._rounds.elapsed_s() < (record.seconds or 0.0)
 
     def _read_all_data(self) -> None:
-        """Run rounds without faults until all data has been read back.
+        """End a storm with rounds that have no faults, until all data has been read back.
 
-        A round reads only a part if much of it looks wrong at first, and later proves right.
+        One round may not be enough: it reads only a part of the data if much of that looks wrong at
+        first, and later proves right.
         """
         failures = 0
         while failures < MAX_LAST_ROUNDS:
@@ -279,7 +280,7 @@ class StormTrial:
         )
 
     def _check(self, promise: Promise, history: TrialHistory) -> str:
-        """Return how a round has broken a promise, or an empty string."""
+        """Return how a storm round broke a promise such as fresh reads, or an empty string."""
         data_expectations.require_workload(history, promise)
         try:
             self.record.left_out.update(require_promise(promise, history))

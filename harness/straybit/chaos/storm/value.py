@@ -82,11 +82,11 @@ class Storm:
 
     @property
     def named_faults(self) -> list[type | FaultValue | Flip]:
-        """The faults that the test has asked for."""
+        """The faults that the test has passed to the storm in `faults` or `also`."""
         return [*(self.also or ()), *(self.faults or ())]
 
     def bind(self, site: Site) -> NoReturn:
-        """Raise UnsupportedError, because a storm cannot be a part of another plan."""
+        """Raise UnsupportedError, because a storm cannot share a trial with other faults."""
         raise UnsupportedError(
             "pass a Storm alone to cluster.trial; other faults join it with Storm(also=[...])"
         )

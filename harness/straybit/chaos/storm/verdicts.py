@@ -22,7 +22,10 @@ from straybit.journal.storms import RoundFault, RoundRecovery, RoundVerdict, Sto
 def judge_round(
     begun: StormRound, findings: TrialFindings, *, kinds: Mapping[str, str], zero: float
 ) -> StormRound:
-    """Complete the record of a round. `kinds` has the kind of each fault by its name."""
+    """Return the record of a storm round with its verdict, faults and recovery filled in.
+
+    `kinds` maps the name of each fault to its kind.
+    """
     history = findings.history
     verdict, reason = _decide(findings)
     statuses = _count_operations(history)
@@ -48,7 +51,7 @@ def judge_round(
 
 
 def find_gaps(findings: TrialFindings) -> dict[str, str]:
-    """Return what the workload of a round has not checked, each with its reason."""
+    """Return what the workloads did not check in a storm round, with the reason for each."""
     gaps: dict[str, str] = {}
     for data in findings.data:
         gaps |= data.find_gaps()
@@ -56,9 +59,9 @@ def find_gaps(findings: TrialFindings) -> dict[str, str]:
 
 
 def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
-    """Return the verdict on a round, and its reason.
+    """Return the verdict on a storm round, and the reason for it.
 
-    Harm counts even if one of the faults has no receipt: the next round would bury it.
+    Harm counts even if one of the faults has no receipt, since the next round would hide that harm.
     """
     history = findings.history
     if cause := "; ".join(host_problems(history)) or blame_seal(findings) or blame_host(findings):
@@ -74,9 +77,9 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
 
 
 def _why_untimed(history: TrialHistory) -> str:
-    """Return why a round's recovery cannot be timed, or an empty string.
+    """Return why the recovery time of a storm round cannot be measured, or an empty string.
 
-    A storm has other rounds to time, so it requires a symptom of each node.
+    A storm has other rounds to measure, so it requires that probes noticed the outage of each node.
     """
     return why_untimed(history) or why_unconfirmed(history)
 
@@ -94,9 +97,9 @@ def _describe_harm(findings: TrialFindings) -> list[str]:
 
 
 def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each node that the audit could not read.
+    """Yield a line for each node whose data could not be read at the end of a storm round.
 
-    These have had the whole budget, and later rounds could not check their data.
+    Such a node has had the whole recovery budget, and later rounds could not check its data.
     """
     for data in findings.data:
         for problem in data.find_unreadable():
@@ -104,7 +107,7 @@ def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
 
 
 def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerdict, str]:
-    """Return whether a round without harm has recovered within a limit, and if not, why."""
+    """Return the verdict on whether a storm round without harm recovered in time, and why."""
     if findings.recovery.at_most_s is None:  # a node has refused a damaged file
         return RoundVerdict.UNPROVEN, findings.describe_problems()
     verdict = judge_recovery(findings, limit_s, final=final_recovery(findings))
@@ -116,9 +119,9 @@ def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerd
 
 
 def final_recovery(findings: TrialFindings) -> RecoveryBounds:
-    """Return the bounds of the recovery from the end of the round's last fault.
+    """Return the bounds on a storm round's recovery time, from the end of its last fault.
 
-    Before that, none is due.
+    The system need not recover before then.
     """
     history = findings.history
     if history.rot or not history.faults:
@@ -144,9 +147,9 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 
 
 def _count_operations(history: TrialHistory) -> Counter[Status]:
-    """Count a round's operations by their status.
+    """Count the workload's requests in a storm round by how they ended.
 
-    An operation may be in the logs of two rounds. It counts for the one in which it ended.
+    A request may be in the logs of two rounds. It counts for the one in which it ended.
     """
     statuses: Counter[Status] = Counter()
     layouts = {(layout.model.origin, layout.name): layout for layout in history.workloads}
