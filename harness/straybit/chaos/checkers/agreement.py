@@ -10,7 +10,11 @@ from straybit.chaos.history.operations import Status
 
 
 def find_split_writes(store: StoreLog) -> dict[str, set[str]]:
-    """Return, for each optional write that only some replicas have, those that lack it."""
+    """Return the writes on which a store's replicas disagree, with the nodes that lack each.
+
+    This covers only writes that the store may keep or drop: those with an unknown result, and those
+    made after a restored backup.
+    """
     layout = store.layout
     if not layout.replicates_one_log:
         return {}

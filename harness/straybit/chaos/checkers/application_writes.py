@@ -17,7 +17,7 @@ def is_old(write: Operation, log: StoreLog) -> bool:
 
 
 def describe_harm(log: StoreLog, ledger: LedgerFindings, fault_at: float) -> Iterator[str]:
-    """Yield a line for the writes that are lost, changed and unreadable."""
+    """Yield a line each for an application's lost, changed and unreadable writes, if any."""
     error = next(iter(ledger.unreadable.values()), log.layout.why_blind)
     for writes, fate in (
         (ledger.lost, "missing"),
@@ -46,7 +46,7 @@ def _describe_older(log: StoreLog, ledger: LedgerFindings) -> str:
 
 
 def describe_late(log: StoreLog, ledger: LedgerFindings) -> str:
-    """Return a line about the writes that the workers have not finished, or an empty string."""
+    """Describe the writes that an application's background workers have not finished, or ""."""
     if not ledger.late:
         return ""
     clause = log.layout.late[ledger.late[0].key]

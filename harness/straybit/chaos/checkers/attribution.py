@@ -27,7 +27,10 @@ from straybit_faults.wire import Direction
 
 
 def names_of(receipt: Receipt) -> frozenset[str]:
-    """Return the names by which a notice can refer to a message: its target and checksum."""
+    """Return the names by which an error report can refer to a message that a fault changed.
+
+    Those are the request's target and the message's checksum.
+    """
     names: set[str] = set()
     if target := Answer(request=receipt.identity or "").about:
         names.update((target, object_of(receipt)))
@@ -37,16 +40,20 @@ def names_of(receipt: Receipt) -> frozenset[str]:
 
 
 def object_of(receipt: Receipt) -> str:
-    """Return a request's target; for a part of a multipart upload, that of the whole object."""
+    """Return the URL path and query of the HTTP request that a receipt is about.
+
+    For a part of a multipart upload, return the path of the whole object.
+    """
     target = Answer(request=receipt.identity or "").about
     path, _, query = target.partition("?")
     return path if "uploadId=" in query else target
 
 
 def _is_copy(receipt: Receipt, path: str) -> bool:
-    """Return whether a request's path contains the bucket and key of the object `path`.
+    """Return whether a changed request forwarded the S3 object at `path` to a replica.
 
-    A gateway may send such a copy to each replica, and its answer is then about all of them.
+    The path of such a request contains the object's bucket and key.
+    A gateway may send one to each replica, and its own answer is then about all of them.
     """
     bucket, _, key = path.removeprefix("/").partition("/")
     if not (path.startswith("/") and bucket and key):
@@ -56,18 +63,21 @@ def _is_copy(receipt: Receipt, path: str) -> bool:
 
 
 def receiver_of(receipt: Receipt) -> str:
-    """Return the service to which the changed message was sent."""
+    """Return the service that received the message which a fault changed."""
     caller, _, callee = receipt.proxy.partition(":")
     return callee if receipt.direction == Direction.UP else caller
 
 
 def receiving_node(receipt: Receipt) -> str:
-    """Return the node to which the changed message was sent, without any port."""
+    """Return the node that received the message which a fault changed, without any port."""
     return receiver_of(receipt).partition(PORT_SEPARATOR)[0]
 
 
 def is_by_receiver(notice: Notice, receipt: Receipt) -> bool:
-    """Return whether a notice comes from the service that got a message, on any port or replica."""
+    """Return whether an error report comes from the service that got a changed message.
+
+    Any port or replica of that service counts.
+    """
     node = receiving_node(receipt)
     return notice.service in (node, node.partition("#")[0])
 
@@ -80,12 +90,14 @@ def attribute(
     changed_names: Collection[str],
     recognized: Collection[int],
 ) -> dict[int, list[Notice]]:
-    """Return the notices for each receipt, by its `seq` and in order of time.
+    """Match a system's error reports to the flipped messages that caused them.
 
-    `names` maps the `seq` of each receipt to its names.
+    Return the reports for each receipt, by its sequence number `seq` and in order of time.
+    Reports from before a message was sent are ignored.
+
+    `names` maps the `seq` of each receipt to the names by which a report can refer to its message.
     `changed_names` are the names of all changed messages, including those of other trials.
     `recognized` has the `seq` of each message that its receiver read under the same name.
-    Notices from before a message was sent are ignored.
     """
     in_order = sorted(notices, key=lambda notice: notice.at)
     attributed: dict[int, list[Notice]] = {receipt.seq: [] for receipt in receipts}
@@ -120,7 +132,7 @@ def attribute(
 def _rejected_by(
     notice: Notice, receipts: Sequence[Receipt], attributed: Mapping[int, Sequence[Notice]]
 ) -> list[Receipt]:
-    """Return the receipts of the one message that a rejection is most likely about."""
+    """Return the receipts of the flipped message that most likely caused a logged rejection."""
     earlier = [receipt for receipt in receipts if _was_sent_before(receipt, notice)]
     if copies := [receipt for receipt in earlier if _is_copy(receipt, notice.about)]:
         return copies

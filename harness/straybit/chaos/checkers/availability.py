@@ -35,7 +35,8 @@ SYMPTOM_S = 1.0
 class Availability(msgspec.Struct, frozen=True):
     """How soon a store took writes again after a fault.
 
-    `after_s` is the time until the successes that have lasted since, or None without any.
+    `after_s` is the time until writes began to succeed without interruption, or None if they never
+    did.
     """
 
     after_s: float | None
@@ -46,9 +47,10 @@ class Availability(msgspec.Struct, frozen=True):
 
 
 def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
-    """Return the nodes that no fault has taken away.
+    """Return the nodes that should still take a store's writes, since no fault took them down.
 
-    If a shard of a replicated log was hit, the other shards say nothing about its failover.
+    If a fault hit one shard of a replicated log, only that shard's nodes count: the other shards
+    say nothing about its failover.
     """
     outages = [period for period in history.periods if period.is_outage]
     hit = {service for period in outages for service in period.services}
@@ -64,8 +66,9 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
 
 
 def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
-    """Return how soon the spared nodes, or else the slowest proxy, took writes again.
+    """Return how soon after a fault the nodes that it did not hit took writes again.
 
+    If they did so in time, return the result of the user's slowest proxy where that is worse.
     Only the writes that had ended by `until` count.
     """
     direct = _through_any(history, store, spared_nodes(history, store), until=until)
@@ -100,14 +103,17 @@ def _through_any(
 
 
 def time_to_available(history: TrialHistory, *, until: float) -> float | None:
-    """Return the seconds until the slowest store took writes again; None if one never did."""
+    """Return the seconds from a fault until the slowest store took writes again.
+
+    Return None if some store never did.
+    """
     stores = [store for store in write_logs(history) if spared_nodes(history, store)]
     times = [check_availability(history, store, until=until).after_s for store in stores]
     return None if None in times else max(filter(None, times), default=None)
 
 
 def find_unavailable(history: TrialHistory) -> Iterator[StoreLog]:
-    """Yield the stores that took no writes within the limit of `expect_available`."""
+    """Yield the stores that took no writes during a fault within the test's time limit."""
     if history.available_within_s is None or history.reverted is None:
         return
     for store in write_logs(history):
@@ -129,7 +135,10 @@ def has_every_write_failed(history: TrialHistory, store: StoreLog) -> bool:
 
 
 def count_failed_writes(history: TrialHistory) -> int:
-    """Return how many writes failed since the first fault, on nodes that refused none before."""
+    """Return how many of the workload's writes failed since the trial's first fault.
+
+    Nodes that had already refused writes before that fault are left out.
+    """
     fault_at = fault_began_at(history)
     count = 0
     for store in write_logs(history):
@@ -152,7 +161,7 @@ def _writes_by_node(
 def _last_successes(
     history: TrialHistory, writes: Sequence[Operation], until: float, *, max_pause_s: float
 ) -> list[float]:
-    """Return the end times of the successful writes since the last failure or long pause."""
+    """Return when a node's successful writes ended, since its last failure or long pause."""
     failed_at = max((write.began for write in writes if not write.is_ok), default=None)
     ends = sorted(write.ended for write in writes if failed_at is None or write.began > failed_at)
     first = len(ends)
@@ -168,7 +177,7 @@ def _last_successes(
 
 
 def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[Problem]:
-    """Yield a problem for each node that worked before the fault, and then failed or lagged."""
+    """Yield a problem for each node whose requests failed or lagged only after the fault."""
     for node in store.layout.writers:
         writes = [write for write in store.writes if write.node == node]
         has_worked = all(write.is_ok for write in writes if write.began < fault_at)
@@ -194,7 +203,8 @@ def _failure_of(node: str, kind: ProblemKind, error: str) -> Problem:
 def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
     """Return the nodes that must take writes again after a fault.
 
-    If any node refused them before, the store has followers, and a leader may become one.
+    Return none if any node refused writes before the fault: the store then has followers, and a
+    leader may become one.
     """
     if store.layout.has_no_followers:
         return store.layout.writers
@@ -209,7 +219,10 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
 def _first_lasting(
     operations: Sequence[T], has_failed: Callable[[T], object], since: float
 ) -> T | None:
-    """Return the first failed operation by which the failures have lasted `SYMPTOM_S`."""
+    """Return the request at which a series of failures had lasted `SYMPTOM_S` seconds.
+
+    Return None if no series lasted that long.
+    """
     failing_since = None
     for operation in operations:
         if not has_failed(operation) or operation.ended < since:

@@ -14,7 +14,7 @@ from straybit.target import Answer
 
 
 class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
-    """The answers that clients got in one trial, sorted by what they show."""
+    """The replies that clients got in one trial, grouped by the harm that they show."""
 
     driven: tuple[Answer, ...]
     """The answers to the traffic that carried the faults."""
@@ -34,7 +34,7 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def answers(self) -> tuple[Answer, ...]:
-        """All answers that count for this trial."""
+        """All replies to clients in this trial, except those showing earlier trials' damage."""
         return self.driven + self.reread
 
     @property
@@ -44,7 +44,7 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def describe_damage(answer: Answer) -> str:
-    """Describe the stored damage that a repeated read shows, or return an empty string."""
+    """Describe the damage that a client found when it read its data back, or return ""."""
     if answer.wrong:
         return answer.wrong
     if answer.noticed_by:
@@ -59,9 +59,10 @@ def first_sent_at(history: TrialHistory) -> float:
 
 
 def driven_answers(history: TrialHistory) -> list[Answer]:
-    """Return the answers to the traffic that carried the faults.
+    """Return the replies that clients got while the trial's faults were active.
 
-    A test may provoke errors on purpose, so its own count only if a fault changed the request.
+    A test may provoke errors on purpose, so an error in reply to one of its own requests counts as
+    a detection only if a fault changed that request.
     """
     changed = set[str]().union(*map(names_of, history.receipts))
     answers = []
@@ -75,9 +76,9 @@ def driven_answers(history: TrialHistory) -> list[Answer]:
 
 
 def check_clients(history: TrialHistory) -> ClientFindings:
-    """Sort the clients' answers by the harm that they show.
+    """Group the replies that clients got in a trial by the harm that they show.
 
-    Earlier damage is ignored, unless this trial used the same resource.
+    Damage that an earlier trial found is ignored, unless this trial used the same resource.
     """
     driven = driven_answers(history)
     used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))

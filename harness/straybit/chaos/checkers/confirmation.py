@@ -16,5 +16,8 @@ It is higher, since each further attempt is another chance to pass by luck.
 
 
 def confirming_reads(changes: int) -> int:
-    """Return how many reads must confirm an answer that has changed this many times."""
+    """Return how many good reads in a row prove a value right after earlier reads differed.
+
+    `changes` is how often the result of reading that value has changed.
+    """
     return READS_AFTER_CHANGE if changes <= 1 else READS_AFTER_RELAPSE

@@ -10,7 +10,7 @@ from straybit.journal import records
 
 
 def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each sign that damage got further than its receiver."""
+    """Yield a line for each sign that a fault's damage spread beyond the service that it hit."""
     if record.reached:
         yield f"the damage spread to {', '.join(record.reached)}: {record.why}"
     for damage in damage_handed_on(findings.history, findings.spread):
@@ -24,14 +24,17 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
 
 
 def can_see_spread(findings: TrialFindings) -> bool:
-    """Return whether nodes were compared: by their state, the workload's data, or their disks."""
+    """Return whether a trial could have seen damage spread from one node to another.
+
+    For that, it must have compared the nodes' state, the workload's data, or their disks.
+    """
     has_read_nodes = any(data.count_copies() > 1 for data in findings.data)
     has_only_rot = 0 < len(findings.rots) == len(findings.history.faults)
     return bool(findings.history.compared) or has_read_nodes or has_only_rot
 
 
 def describe_unchecked(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each service that may hide damage."""
+    """Yield a line for each service that could not be checked for damage after a fault."""
     receiver_was_harmed = record.local not in {records.Local.REFUSED, records.Local.IGNORED}
     if receiver_was_harmed:
         yield from findings.history.away

@@ -17,13 +17,16 @@ DATA_RISKS = frozenset({Risk.LOST_WRITES, Risk.LOST_OLD_DATA, Risk.WRONG_DATA, R
 
 
 def stores_behind(findings: TrialFindings, risks: Iterable[Risk]) -> list[str]:
-    """Return the stores that showed any of these risks; none if the trial has only one store."""
+    """Return the names of the stores that suffered any of the given kinds of harm.
+
+    Return an empty list if the trial has only one store.
+    """
     nodes = [node for risk in risks for node in nodes_behind(findings, risk)]
     return name_stores(findings.history, nodes)
 
 
 def nodes_behind(findings: TrialFindings, risk: Risk) -> list[str]:
-    """Return the nodes that showed a risk, or else all nodes of the affected store.
+    """Return the nodes on which a kind of harm showed, or else all nodes of the harmed store.
 
     The list is empty if no node is known.
     """
@@ -70,7 +73,7 @@ def _with_harmed_service(findings: TrialFindings, risk: Risk) -> Iterator[str]:
 
 
 def _stores_with(problems: Iterable[Problem], history: TrialHistory) -> Iterator[str]:
-    """Yield the nodes of each store in which a problem has shown."""
+    """Yield all nodes of each store in which a probe has found one of the given problems."""
     for problem in problems:
         for layout in history.workloads:
             if _has_shown_in(problem, layout):

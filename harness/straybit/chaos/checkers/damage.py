@@ -17,7 +17,7 @@ from straybit.chaos.history.records import Damage, TrialHistory
 
 
 def check_damage(history: TrialHistory) -> Spread:
-    """Return the damage in the services' state, and how it spread."""
+    """Return the wrong values that a trial found in the services' state, and how they spread."""
     spread = Spread(receivers_of(history), partial(_owner_of, history))
     excused_from, excused_until = excused_span(history)
     after_recovery = history.last_state(TrialStage.RECOVERY)
@@ -33,7 +33,10 @@ def check_damage(history: TrialHistory) -> Spread:
 
 
 def excused_span(history: TrialHistory) -> tuple[float, float]:
-    """Return the period in which a wrong value is not damage, provided that it goes away."""
+    """Return the period of a trial in which a service may hold a wrong value for a while.
+
+    Such a value is not damage, provided that it goes away.
+    """
     if history.is_repair:
         return -math.inf, math.inf  # it may be what the test repairs
     disruptions = [period.began for period in history.periods if period.is_disruptive]
@@ -43,7 +46,7 @@ def excused_span(history: TrialHistory) -> tuple[float, float]:
 
 
 def receivers_of(history: TrialHistory) -> set[str]:
-    """Return the services that got a changed message, or else those that any fault hit."""
+    """Return the services that received a flipped message, or else those that any fault hit."""
     on_links = [period for period in history.faults if period.links]
     missed = [period for period in on_links if not period.receipts]
     periods = missed if on_links else history.periods
@@ -53,9 +56,10 @@ def receivers_of(history: TrialHistory) -> set[str]:
 
 
 def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
-    """Return the wrong values outside the receivers, in an application without replicas.
+    """Return the wrong values in services that no fault hit, if the application has no replicas.
 
-    All its services count as one server, so these values were stored and have not spread.
+    All services of such an application count as one server, so these values count as stored, and
+    not as spread.
     """
     if history.application_replicas != ():
         return []
@@ -64,7 +68,10 @@ def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
 
 
 def is_receiver(history: TrialHistory, service: str) -> bool:
-    """Return whether a fault hit this very server, even if `Spread` counts all services as one."""
+    """Return whether a fault directly hit the server on which a service runs.
+
+    Unlike `Spread`, this never counts all services of an application as one server.
+    """
     servers = {_server_of(history, receiver) for receiver in receivers_of(history)}
     return _server_of(history, service) in servers
 

@@ -25,12 +25,12 @@ class Delivery(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_complete(self) -> bool:
-        """Whether every fault has a receipt, and every message was acknowledged."""
+        """Whether every fault has a receipt, and TCP acknowledged every changed message."""
         return not self.missed and all(receipt.delivered is not None for receipt in self.receipts)
 
     @property
     def unconfirmed(self) -> tuple[str, ...]:
-        """The receivers that are not known to have read their message."""
+        """The services that were sent a changed message, and are not known to have read it."""
         unread = (receipt for receipt in self.receipts if receipt.felt is None)
         return tuple(sorted(set(map(receiver_of, unread))))
 
@@ -38,7 +38,7 @@ class Delivery(msgspec.Struct, frozen=True, kw_only=True):
 def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]]) -> Delivery:
     """Return which faults reached the system, and which changed messages were read.
 
-    `notices` are those of each receipt, in order of time.
+    `notices` has the system's error reports about each receipt's message, in order of time.
     """
     read_times = find_read_times(history)
     receipts = []
@@ -61,7 +61,7 @@ def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]
 
 
 def find_read_times(history: TrialHistory) -> dict[int, float]:
-    """Return the time at which each changed message was read, by its receipt's `seq`."""
+    """Return when each message that a fault changed was read, by its receipt's number."""
     answers = driven_answers(history)
     read_times = {}
     for period in history.faults:
@@ -79,12 +79,12 @@ def find_read_times(history: TrialHistory) -> dict[int, float]:
 
 
 def is_in_proxy(receipt: Receipt) -> bool:
-    """Return whether a changed message is not sent yet, so that nobody can have read it."""
+    """Return whether straybit's proxy still holds a changed message, so nobody has read it."""
     return bool(receipt.bytes) and receipt.sent is None
 
 
 def needs_reading(receipt: Receipt, period: FaultPeriod) -> bool:
-    """Return whether a fault takes effect only once its message is read.
+    """Return whether a fault in a message takes effect only once the receiver reads it.
 
     A delay or a dropped message takes effect at once.
     """

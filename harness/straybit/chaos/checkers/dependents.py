@@ -21,8 +21,9 @@ The first may still belong to a start from before the stores worked.
 
 
 def stores_work_since(history: TrialHistory) -> float:
-    """Return the time since which the stores work: a fault's last end, or their last failure.
+    """Return the time since which all stores of a trial have worked without interruption.
 
+    That is the end of the last fault or of their last failed probe, whichever is later.
     An earlier success proves nothing: a leader that returns may take writes until it is deposed.
     """
     results = (result for probes in history.probes for result in probes.results)
@@ -32,7 +33,7 @@ def stores_work_since(history: TrialHistory) -> float:
 
 
 def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
-    """Return the service that alone is to blame for a risk, or an empty string."""
+    """Return the caller or proxy that alone, and not a store, caused a kind of harm, or ""."""
     if risk is Risk.NO_FAILOVER and (until := history.reverted) is not None:
         stores = find_unavailable(history)
         proxies = [check_availability(history, store, until=until).proxy for store in stores]
@@ -55,7 +56,7 @@ def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
 
 
 def find_any_failed_dependent(history: TrialHistory) -> str:
-    """Return a dependent that has not worked in time, whatever the risk; or an empty string."""
+    """Return a caller or proxy of the stores that did not work again in time, or ""."""
     risks = [Risk.NO_RECOVERY, Risk.NO_FAILOVER]
     start = history.recovery
     if start is not None and check_recovery(history).is_late(history.budgets[start.budget]):
@@ -64,14 +65,17 @@ def find_any_failed_dependent(history: TrialHistory) -> str:
 
 
 def lacks_only_subscription(history: TrialHistory) -> bool:
-    """Return whether a missing subscription was the only problem in the last round of probes."""
+    """Return whether the last probes found only a caller that had not resubscribed to a store."""
     last = history.rounds(TrialStage.RECOVERY)[-1:]
     kinds = {problem.kind for probes in last for problem in probes.failures}
     return kinds == {ProblemKind.UNSUBSCRIBED}
 
 
 def find_stranded(history: TrialHistory) -> ProbeResult | None:
-    """Return the last failure of a dependent that had to work during the fault, and never did."""
+    """Return the last failed probe of a caller that never worked during the fault, or None.
+
+    This applies only if the test required callers to work during the fault.
+    """
     if history.dependents_within_s is None:
         return None
     rounds = (one for one in history.rounds(TrialStage.FAULT) if one.results[0].dependent)
@@ -80,9 +84,9 @@ def find_stranded(history: TrialHistory) -> ProbeResult | None:
 
 
 def has_store_returned(history: TrialHistory) -> bool:
-    """Return whether the faults took a store away, and it came back with its data.
+    """Return whether the faults took a store down, and it came back with its data.
 
-    That is false if they only hit dependents.
+    That is false if they only hit the callers of stores.
     """
     if any(period.emptied_services for period in history.periods):
         return False
@@ -91,27 +95,30 @@ def has_store_returned(history: TrialHistory) -> bool:
 
 
 def excused_exits(history: TrialHistory) -> set[str]:
-    """Return the services that may exit while another one is away, if their policy starts them."""
+    """Return the services whose exit is not a crash, because another service was down.
+
+    Their restart policy must start them again.
+    """
     was_away = bool(history.rot) or any(period.is_outage for period in history.periods)
     racing = {name for period in history.periods if period.is_race for name in period.services}
     return racing.union(map(short_name, racing), history.dependents) if was_away else set()
 
 
 def keeps_exiting(history: TrialHistory) -> bool:
-    """Return whether a failed dependent exits after each start, although its stores work."""
+    """Return whether a failing caller exits after each start, although its stores work."""
     name, since = find_failed_dependent(history, Risk.NO_RECOVERY), stores_work_since(history)
     exits = [one for one in history.exits if one.service == name and one.t > since and not one.host]
     return len(exits) >= TELLING_EXITS and history.probes[-1].failures[0].kind is ProblemKind.DOWN
 
 
 def blameless(history: TrialHistory) -> set[str]:
-    """Return the dependents that need not work yet, since a store or another service is down."""
+    """Return the callers that need not work yet, since a store or another service is down."""
     return set(history.dependents) - {find_failed_dependent(history, Risk.NO_RECOVERY)}
 
 
 def own_budget_since(history: TrialHistory) -> float | None:
-    """Return when the stores recovered, if only a dependent still fails.
+    """Return when the stores recovered if only one of their callers still fails, else None.
 
-    That dependent gets a whole budget from then on.
+    That caller gets a whole recovery budget from then on.
     """
     return stores_work_since(history) if find_failed_dependent(history, Risk.NO_RECOVERY) else None

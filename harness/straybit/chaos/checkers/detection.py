@@ -15,7 +15,7 @@ from straybit_faults.receipt import Receipt
 
 
 class DetectionFindings(msgspec.Struct, frozen=True, kw_only=True):
-    """The notices of one trial, matched to the changed messages that they report."""
+    """The error reports of one trial, matched to the flipped messages that they are about."""
 
     receipts: list[Receipt]
     by_receipt: dict[int, list[Notice]]
@@ -26,9 +26,9 @@ class DetectionFindings(msgspec.Struct, frozen=True, kw_only=True):
     """A line for each notice that no trial's flip explains."""
 
     def delays(self, by: str | None = None) -> tuple[float | None, ...]:
-        """Return, for each receipt, the seconds until it was noticed, or None if it was not.
+        """Return, for each flipped message, the seconds until a check noticed it, or None.
 
-        `by` names a check or an algorithm. By default, any check counts.
+        `by` names a check or a checksum algorithm. By default, any check counts.
         """
         delays: list[float | None] = []
         for receipt in self.receipts:
@@ -41,7 +41,7 @@ class DetectionFindings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def check_detection(history: TrialHistory, answers: Iterable[Answer]) -> DetectionFindings:
-    """Match the notices of the system, and those in the clients' `answers`, to the receipts."""
+    """Match the errors that the system and its clients reported to the flips that caused them."""
     receipts = history.receipts
     names = {receipt.seq: names_of(receipt) for receipt in receipts}
     own_names = set[str]().union(*names.values())
@@ -70,11 +70,10 @@ def check_detection(history: TrialHistory, answers: Iterable[Answer]) -> Detecti
 def _gather_notices(
     history: TrialHistory, answers: Iterable[Answer], own_names: set[str]
 ) -> list[Notice]:
-    """Return the notices of the system and its clients.
+    """Return the errors that the system and its clients reported during a trial.
 
-    Clients are not shared between trials, and most systems are not, either.
-    Such notices count for this trial whichever message they name,
-    unless a flip has changed that message in the meantime.
+    Clients are not shared between trials, and most systems are not, either. Their errors count for
+    this trial whichever message they name, unless a flip has changed that message in the meantime.
     """
     notices = []
     exclusive = [_as_notice(answer) for answer in answers if answer.noticed_by]
@@ -91,7 +90,7 @@ def _gather_notices(
 
 
 def _is_by(notice: Notice, check: str | None) -> bool:
-    """Return whether the notice comes from this check or algorithm. None stands for any."""
+    """Return whether an error report comes from a given check or algorithm; None means any."""
     if check is None or check == notice.by:
         return True
     return bool(notice.algorithm) and check.lower() == notice.algorithm.lower()

@@ -12,7 +12,7 @@ from straybit.chaos.workload.values import value_of
 
 
 def describe_duplicates(store: StoreLog) -> str:
-    """Return a line about the trial's writes that were repeated, or an empty string."""
+    """Return a line about the writes that a store applied more than once, or an empty string."""
     usual: dict[str, int] = defaultdict(lambda: 1)
     repeated: dict[str, tuple[str, int]] = {}
     for read in store.listings:
@@ -33,7 +33,7 @@ def describe_duplicates(store: StoreLog) -> str:
 
 
 def why_uncounted(store: StoreLog, history: TrialHistory) -> str:
-    """Return why the absence of duplicates proves nothing, or an empty string."""
+    """Return why finding no duplicated writes in a trial proves nothing, or an empty string."""
     if all(read.unread for read in store.audit.values()):
         return "nothing was read back"
     for period in history.periods:

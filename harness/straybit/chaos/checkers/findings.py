@@ -36,42 +36,42 @@ class TrialFindings:
 
     @cached_property
     def clients(self) -> ClientFindings:
-        """The answers that clients got, sorted by what they show."""
+        """The replies that clients got in the trial, grouped by the harm that they show."""
         return check_clients(self.history)
 
     @cached_property
     def detection(self) -> DetectionFindings:
-        """Who noticed the changed messages."""
+        """Which checks of the system or its clients noticed each flipped message."""
         return check_detection(self.history, self.clients.answers)
 
     @cached_property
     def delivery(self) -> Delivery:
-        """Whether the faults reached the system."""
+        """The evidence on whether the trial's faults reached the system under test."""
         return check_delivery(self.history, self.detection.by_receipt)
 
     @cached_property
     def spread(self) -> Spread:
-        """The damage in the state of the services."""
+        """The wrong values in the services' state, and how far they spread."""
         return check_damage(self.history)
 
     @cached_property
     def data(self) -> list[DataFindings]:
-        """What became of the data of each workload."""
+        """The checkers' results on each workload's data, and on the user's own data."""
         return check_data(self.history)
 
     @property
     def ledgers(self) -> list[LedgerFindings]:
-        """The ledger of each store, for the keys that were written once."""
+        """For each store, which of the keys written once are intact, lost or changed."""
         return list(map(check_ledger, store_logs(self.history)))
 
     @cached_property
     def rots(self) -> list[RotFindings]:
-        """What became of each damaged file."""
+        """The checker's results for each file that bit rot has damaged."""
         return [RotFindings(rot, self.history) for rot in self.history.rot]
 
     @property
     def detections(self) -> list[Detection]:
-        """Who noticed a changed message or a damaged file."""
+        """The reports of all checks that noticed a flipped message or a damaged file."""
         of_files = [detection for rot in self.rots for detection in rot.detections]
         return list(dict.fromkeys([*self.detection.detections, *of_files]))
 
@@ -91,7 +91,7 @@ class TrialFindings:
 
     @property
     def rot_harm(self) -> list[str]:
-        """Lines about the wrong data that came from damaged files."""
+        """Lines about the wrong data that came from files with bit rot."""
         return [line for rot in self.rots for line in rot.harm]
 
     @property
@@ -108,26 +108,29 @@ class TrialFindings:
 
     @property
     def has_wrong_data(self) -> bool:
-        """Whether there was damage, or a wrong value went to a client or to another node."""
+        """Whether a trial damaged data, or a wrong value went to a client or another node."""
         return self.has_damage or bool(self.clients.misled or self.history.sent_on)
 
     @cached_property
     def is_sticky(self) -> bool:
-        """Whether any damage remained after the recovery."""
+        """Whether any wrong or lost data remained after the trial's recovery."""
         state = self.history.last_state(TrialStage.RECOVERY)
         had_lost_writes = self.has_lost_writes and not self.history.audited_aftershock
         return bool(state.wrong or state.missing or self.clients.stored or had_lost_writes)
 
     @property
     def is_latent(self) -> bool:
-        """Whether the damage appeared only with the aftershock."""
+        """Whether damage showed only after the trial's aftershock, such as a final restart."""
         if not self.history.had_aftershock or self.is_sticky or self.rot_harm:
             return False
         return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
 
     @property
     def survives_aftershock(self) -> bool:
-        """Whether sticky damage was still there after the aftershock."""
+        """Whether damage that outlasted the recovery also outlasted the trial's aftershock.
+
+        An aftershock is an ordinary event at the end of a trial, such as a restart.
+        """
         state = self.history.last_state(TrialStage.AFTERSHOCK)
         return self.is_sticky and bool(
             state.wrong or state.missing or self.clients.after_aftershock
@@ -137,7 +140,10 @@ class TrialFindings:
 
     @property
     def crashed(self) -> tuple[str, ...]:
-        """The services whose process exited by itself, unless it had named a damaged file."""
+        """The services that crashed, that is, whose process exited by itself.
+
+        A node that exits after it has reported a damaged file has not crashed.
+        """
         refusing = {rot.node for rot in self.rots if rot.has_named_damage}
         refusing.update(excused_exits(self.history))
         exited = dict.fromkeys(exit.service for exit in self.history.exits if not exit.host)
@@ -145,7 +151,7 @@ class TrialFindings:
 
     @cached_property
     def final_state(self) -> StateReading:
-        """The reading of the state that says which services are `unresponsive`, and why."""
+        """The last check of the services' state, which says which did not answer, and why."""
         after_recovery = self.history.last_state(TrialStage.RECOVERY)
         if after_recovery.unresponsive:
             return after_recovery
@@ -153,7 +159,7 @@ class TrialFindings:
 
     @cached_property
     def unresponsive(self) -> tuple[str, ...]:
-        """The services that never reported their state again."""
+        """The services that never reported their state again after the fault."""
         silent = self.final_state.unresponsive
         refusals = [rot for rot in self.rots if rot.refusal]
         if any(rot.latest.is_down for rot in refusals):  # the others may need that node
@@ -163,21 +169,28 @@ class TrialFindings:
 
     @property
     def silent(self) -> list[str]:
-        """The unresponsive services that are not known to lag, or to fail with an error."""
+        """The services that no longer report their state, without a known lag or error."""
         state = self.final_state
         explained = {*state.lagging, *state.errors}
         return [service for service in self.unresponsive if service not in explained]
 
     @cached_property
     def hung(self) -> tuple[str, ...]:
-        """The unresponsive services, or else the receivers if they gave no sign of life."""
+        """The services that hang after the fault.
+
+        Those are the ones that no longer report their state, or else the ones that the faults hit,
+        if the system no longer passes its probes.
+        """
         if not self.unresponsive and (self._has_never_answered or self._aftershock_problems):
             return tuple(sorted(receivers_of(self.history)))
         return self.unresponsive
 
     @property
     def _has_never_answered(self) -> bool:
-        """Whether every probe since a changed message has failed, in a system without a state."""
+        """Whether all probes of the recovery have failed after a fault changed a message.
+
+        This applies only to a system whose services have no state to compare.
+        """
         history = self.history
         rounds = history.rounds(TrialStage.RECOVERY)
         if history.compared or history.away or not history.receipts or not rounds:
@@ -202,7 +215,7 @@ class TrialFindings:
 
     @cached_property
     def _stalls(self) -> list[str]:
-        """The workloads that wrongly stalled while a node refused to use a damaged file."""
+        """Lines about workloads that wrongly stalled while a node refused a damaged file."""
         if not any(rot.refusal for rot in self.rots):
             return []
         return [line for data in self.data for line in data.describe_stalls()]
@@ -251,7 +264,7 @@ class TrialFindings:
 
     @property
     def is_harm_proven(self) -> bool:
-        """Whether there was wrong data, a crash or a hang."""
+        """Whether the trial showed wrong data, a crash or a hang."""
         return bool(self.has_wrong_data or self.crashed or self.hung)
 
     @property

@@ -14,7 +14,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
-    """Yield each reason why the absence of harm says nothing about a full copy."""
+    """Yield each reason why a trial's forced resync of a replica proves nothing."""
     if history.why_not_outrun:
         yield history.why_not_outrun
     for copy in history.full_copies:
@@ -28,7 +28,7 @@ def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
 
 
 def has_unread_copy(history: TrialHistory) -> bool:
-    """Return whether a node installed a full copy after the audit had read that node."""
+    """Return whether a replica finished a full resync only after its data had been read back."""
     for copy in history.full_copies:
         reading = _audit_of(copy, history)
         if reading and copy.receipt and reading.began < copy.receipt.at:
@@ -37,9 +37,9 @@ def has_unread_copy(history: TrialHistory) -> bool:
 
 
 def is_left_behind(copy: FullCopy, history: TrialHistory) -> bool:
-    """Return whether a node failed to get the full copy that it needs.
+    """Return whether a replica failed to get the full resync that it needs from its peers.
 
-    Either it logged that, or it lacks all the writes that only a full copy could bring.
+    Either it logged that, or it lacks all the writes that only a full resync could bring.
     """
     if copy.receipt:
         return False

@@ -28,7 +28,7 @@ MAX_NAMED_HOSTS = 3
 
 
 def excuse_slowness(findings: TrialFindings, limit_s: float) -> str:
-    """Return a sentence that blames load for a slow start or slow answers, or ""."""
+    """Return a sentence that blames a busy machine for a service's slow recovery, or ""."""
     history = findings.history
     if not (load := history.load.excuse or history.load.overload):
         return ""
@@ -50,7 +50,7 @@ def _is_still_starting(findings: TrialFindings) -> bool:
 
 
 def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
-    """Return whether the system recovered in time, and then only timed out under load."""
+    """Return whether the system recovered in time, and later only timed out on a busy machine."""
     history = findings.history
     rounds = history.rounds(TrialStage.RECOVERY)
     kinds = {failure.kind for failure in findings.recovery.failures}
@@ -71,12 +71,12 @@ def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
 
 
 def _was_busy(history: TrialHistory, seconds: float, *, since: float) -> bool:
-    """Return whether load on the machine took a large share of a period."""
+    """Return whether the test machine lost a large share of a time span to other load."""
     return seconds - net_time_s(history, seconds, since=since) > MIN_LOST_SHARE * seconds
 
 
 def blame_seal(findings: TrialFindings) -> str:
-    """Return how the seal of the copy explains all that went wrong, or an empty string."""
+    """Return how the copy's blocked outside calls explain all of a trial's failures, or ""."""
     history = findings.history
     blocked = _nodes_with(history, HindranceKind.NEW_BLOCKED_CALL)
     if not blocked or findings.has_wrong_data:
@@ -89,7 +89,7 @@ def blame_seal(findings: TrialFindings) -> str:
 
 
 def describe_blocked_call(hindrance: Hindrance) -> str:
-    """Describe the hosts that the seal blocked, and the setting that allows them.
+    """Describe a service's outside calls that the sealed copy blocked, and how to allow them.
 
     The last sentence has no full stop.
     """
@@ -105,7 +105,7 @@ def _nodes_with(history: TrialHistory, kind: HindranceKind) -> set[str]:
 
 
 def _are_not_up(failures: Collection[Problem], nodes: Collection[str]) -> bool:
-    """Return whether there are failures, and each only says that one of these nodes is not up."""
+    """Return whether probes found problems, and each only says that a given node is not up."""
     return bool(failures) and all(
         failure.kind in NOT_UP and short_name(failure.node) in nodes for failure in failures
     )

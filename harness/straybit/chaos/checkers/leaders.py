@@ -33,7 +33,7 @@ class Handover:
 
 
 def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover] | None:
-    """Return the changes of leader in a store, or None if its writes do not show them."""
+    """Return the changes of leader in a store, or None if its logged writes cannot show them."""
     log = next((one for one in write_logs(history) if one.layout.name == survey.name), None)
     if log is None or not survey.only_leaders_write:
         return None

@@ -75,23 +75,23 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def wrong_nodes(self) -> list[str]:
-        """The nodes on which a write is missing or changed."""
+        """The nodes on which one of the workload's writes is missing or changed."""
         return sorted({*self.lost_on, *self.changed_on, *self.split_on})
 
     @property
     def has_wrong_data(self) -> bool:
-        """Whether a write is missing or changed."""
+        """Whether any of the workload's writes to the store is missing or changed."""
         return bool(self.lost or self.changed or self.split)
 
 
 def write_logs(history: TrialHistory) -> list[StoreLog]:
-    """Return the writes to each store and broker. A batch of messages is one write."""
+    """Return a log of the workload's writes for each store. A batch of messages is one write."""
     topics = history.layouts_of(DataModel.MESSAGES)
     return [*store_logs(history), *(StoreLog(layout, history.log) for layout in topics)]
 
 
 def store_logs(history: TrialHistory) -> list[StoreLog]:
-    """Return the workload's operations on each store."""
+    """Return a log of the default workload's reads and writes of keys for each store."""
     layouts = history.layouts_of(DataModel.ONCE)
     if history.ended is None:
         return [StoreLog(layout, history.log) for layout in layouts]
@@ -100,9 +100,9 @@ def store_logs(history: TrialHistory) -> list[StoreLog]:
 
 @dataclass(frozen=True, eq=False)
 class FinishedLog:
-    """A cache key for the log of a finished history.
+    """A cache key that identifies the request log of a finished trial.
 
-    Two keys are equal only if they hold the very same objects.
+    Two cache keys are equal only if they hold the very same objects.
     """
 
     ended: float
@@ -125,7 +125,7 @@ def _finished_logs(history: FinishedLog) -> list[StoreLog]:
 
 
 def check_ledger(store: StoreLog) -> LedgerFindings:
-    """Compare the acknowledged writes with the last reading of each node, in linear time."""
+    """Find a store's lost and changed writes from the final reads of each node, in linear time."""
     if store not in _LEDGERS:
         _LEDGERS[store] = _compare(store)
     return _LEDGERS[store]
@@ -189,7 +189,7 @@ def _compare(store: StoreLog) -> LedgerFindings:
 
 
 def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
-    """Return whether the writes vanished oldest first, as if they had expired.
+    """Return whether a store lost its writes oldest first, as if they had expired.
 
     A crash may also lose the oldest writes, but all at once, and all up to the fault.
     """
@@ -214,7 +214,7 @@ def stale_reads(store: StoreLog) -> list[Reading]:
 
 
 def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:
-    """Return the successful replica reads in a period that had to show one of its writes."""
+    """Return the replicas' successful reads in a time span that followed a write in that span."""
     ends = (write.ended for write in store.writes if write.is_ok and write.began >= since)
     first_end = min(ends, default=until)
     reads = [read for read in store.reads if read.node in store.layout.replicas and not read.error]
@@ -227,7 +227,7 @@ def fault_began_at(history: TrialHistory) -> float:
 
 
 def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
-    """Return a line for the lost writes, the changed ones, and those that could not be read."""
+    """Return a line each for a store's lost, changed and unreadable writes, if it has any."""
     describe = partial(describe_origin, since=fault_at)
     if ledger.backup_at is not None:
         describe = partial(describe_origin, since=ledger.backup_at, event="the backup")
@@ -267,13 +267,16 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
 
 
 def shards_of(store: StoreLayout) -> list[str]:
-    """Return the nodes that may lack any write, as long as another node has it."""
+    """Return a store's nodes that are not known to be replicas of any of its data.
+
+    Such a node may lack any write, as long as another node has it.
+    """
     checked = set(store.replicas).union(*store.holders.values())
     return [node for node in store.readers if node not in checked]
 
 
 def describe_origin(writes: Iterable[Operation], since: float, event: str = "the fault") -> str:
-    """Describe through which nodes these writes went, and when."""
+    """Describe through which nodes some writes went, and when, relative to a fault or backup."""
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
     when = describe_moments(in_order, since)
@@ -282,7 +285,7 @@ def describe_origin(writes: Iterable[Operation], since: float, event: str = "the
 
 
 def describe_moments(writes: Sequence[Operation], since: float) -> str:
-    """Describe when these writes ended, as in `from 2 s before to 1 s after`."""
+    """Describe when writes ended relative to `since`, as in `from 2 s before to 1 s after`."""
     first = _describe_moment(min(write.ended for write in writes) - since)
     last = _describe_moment(max(write.ended for write in writes) - since)
     return first if first == last else f"from {first.removesuffix(' after')} to {last}"

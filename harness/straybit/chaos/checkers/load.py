@@ -22,18 +22,21 @@ TOLERANCE_S = 1e-6
 
 
 class Slowdown(msgspec.Struct, frozen=True):
-    """The effect of load on one period: its longest stall, and a factor for the rest."""
+    """How much a busy test machine slowed down one time span.
+
+    `stall_s` is the machine's longest stall, and `factor` the slowdown during the rest.
+    """
 
     factor: float = 1.0
     stall_s: float = 0.0
 
     def net_s(self, seconds: float) -> float:
-        """Return how long the period would have lasted on an idle machine."""
+        """Return how long a time span of `seconds` would have lasted on an idle machine."""
         return (seconds - self.stall_s) / self.factor
 
 
 def measure_slowdown(load: MachineLoad, seconds: float, *, since: float) -> Slowdown:
-    """Return the slowdown of the period that begins at `since` and lasts `seconds`."""
+    """Return how much a busy machine slowed down the `seconds` that began at `since`."""
     if load.losses is None:
         return _worst_slowdown(load)
     losses = _clip(load.losses, since, since + seconds)
@@ -46,7 +49,7 @@ def measure_slowdown(load: MachineLoad, seconds: float, *, since: float) -> Slow
 
 
 def _worst_slowdown(load: MachineLoad) -> Slowdown:
-    """Return the slowdown if the worst sample of the load had lasted all the time."""
+    """Return a busy machine's slowdown, assuming that its worst load lasted all the time."""
     share = OVERLOAD_SHARE if load.overload else 0.0
     if not load.excuse:
         return Slowdown(1 / (1 - share))
@@ -63,7 +66,10 @@ def _clip(losses: Iterable[LostTime], since: float, until: float) -> list[LostTi
 
 
 def _total_s(losses: list[LostTime]) -> float:
-    """Return the seconds that the machine has lost. Of overlapping losses, the largest counts."""
+    """Return the total seconds that the test machine lost to stalls and other programs.
+
+    Where such periods overlap, only the largest loss counts.
+    """
     waiting = sorted(losses, key=lambda loss: loss.began, reverse=True)
     edges = sorted({edge for loss in losses for edge in (loss.began, loss.ended)})
     active: list[LostTime] = []
@@ -80,15 +86,15 @@ def _total_s(losses: list[LostTime]) -> float:
 
 
 def load_for_waits(history: TrialHistory) -> MachineLoad:
-    """Return the machine load by which waits are extended.
+    """Return the load on the test machine for which a trial extends its timeouts.
 
-    There is none for a system that collapses under load, since more time would not help.
+    Return no load for a system that collapses under load, since more time would not help.
     """
     return MachineLoad() if history.traits.collapses_under_load else history.load
 
 
 def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float) -> float:
-    """Return how much of a timeout is left at `at`, not counting time lost to the load."""
+    """Return how much of a timeout is left at `at`, not counting time lost to a busy machine."""
     elapsed_s = at - since
     left_s = timeout_s - measure_slowdown(load, elapsed_s, since=since).net_s(elapsed_s)
     return left_s if left_s > TOLERANCE_S else 0.0
@@ -98,9 +104,10 @@ def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float)
 
 
 def excusable_slowdown(history: TrialHistory, seconds: float, *, since: float) -> Slowdown:
-    """Return how much the machine may have slowed down something that took `seconds`.
+    """Return how much a busy test machine may have slowed down a time span of `seconds`.
 
-    A system that collapses under load stays slow after it, so any load explains the maximum.
+    A system that collapses under load stays slow afterwards, so for it any load gives the largest
+    possible slowdown.
     """
     load = history.load
     if history.traits.collapses_under_load and load.excuse:
@@ -114,7 +121,7 @@ def net_time_s(history: TrialHistory, seconds: float, *, since: float) -> float:
 
 
 def excuse_delay(history: TrialHistory, took_s: float, *, since: float, limit_s: float) -> str:
-    """Return the load that explains why an event came too late, or an empty string."""
+    """Describe the machine load that explains why a time limit was missed, or return ""."""
     if history.load.crowding:
         return history.load.crowding
     if net_time_s(history, took_s, since=since) > limit_s:
@@ -123,7 +130,7 @@ def excuse_delay(history: TrialHistory, took_s: float, *, since: float, limit_s:
 
 
 def excuse_absence(history: TrialHistory, waited_s: float, *, since: float, limit_s: float) -> str:
-    """Return the load that explains why an event has not come yet, or an empty string."""
+    """Describe the machine load that explains why a wait has not succeeded yet, or return ""."""
     if history.load.crowding:
         return history.load.crowding
     if history.traits.collapses_under_load:
@@ -133,5 +140,5 @@ def excuse_absence(history: TrialHistory, waited_s: float, *, since: float, limi
 
 
 def has_stalled(history: TrialHistory) -> bool:
-    """Return whether the machine stood still for as long as a trial watches for damage."""
+    """Return whether the test machine stalled long enough for a trial to miss brief damage."""
     return history.load.late_s > QUIET_S * history.traits.slow_motion

@@ -43,7 +43,7 @@ ROTTEN = "returned a byte that was corrupted on disk"
 
 @dataclass
 class _Object:
-    """The writes of one path, since anyone else last wrote to it."""
+    """The logged writes of one S3 object, since anything else last wrote to it."""
 
     writes: list[Operation] = field(default_factory=list)
     stores: dict[str, int] = field(default_factory=dict)
@@ -61,7 +61,11 @@ class _Object:
             self.known_from = min(self.known_from, operation.completed)
 
     def stores_before(self, read: Operation) -> set[str]:
-        """Return the stores that got the object before a read; none if it cannot be judged."""
+        """Return the stores to which an S3 object was written before a given read began.
+
+        Return none if the object's right content was not known by then, so the read cannot be
+        judged.
+        """
         if read.invoked < self.known_from:
             return set()
         return {store for store, first in self.stores.items() if first < read.invoked}
@@ -78,7 +82,7 @@ class _Judged(msgspec.Struct, frozen=True):
 
 
 class ObjectFindings:
-    """The verdicts on the S3 requests in a history."""
+    """The verdicts on whether each S3 request of a trial got the right reply."""
 
     def __init__(self, history: TrialHistory) -> None:
         self._history = history
@@ -89,7 +93,7 @@ class ObjectFindings:
 
     @property
     def answers(self) -> list[ClientAnswer]:
-        """One answer for each request during the faults, and for each object that was read back."""
+        """The judged reply to each S3 request during the faults, and to each later read-back."""
         answers = []
         for judged in self._judged:
             stage = judged.operation.stage
@@ -98,7 +102,10 @@ class ObjectFindings:
         return answers
 
     def lagging(self, stage: TrialStage) -> set[str]:
-        """Return the paths that were outdated when read back, unless there is other harm, too."""
+        """Return the paths of the S3 objects that were outdated when they were read back.
+
+        Return none if any reply was wrong in another way.
+        """
         wrong = [judged for judged in self._judged if judged.answer.wrong]
         if all(judged.lags and judged.operation.stage is stage for judged in wrong):
             return {judged.operation.path for judged in wrong}
@@ -150,7 +157,10 @@ class ObjectFindings:
 
 
 def _with_objects(log: Iterable[Operation]) -> list[tuple[Operation, _Object]]:
-    """Pair each request with its object. Writes of unknown values start an object anew."""
+    """Pair each logged S3 request with the record of the writes to its object.
+
+    A write whose value is unknown, such as a probe's, discards that record.
+    """
     buckets: dict[tuple[Origin, str], dict[str, _Object]] = defaultdict(dict)
     pairs = []
     for operation in log:
@@ -173,9 +183,9 @@ def _with_objects(log: Iterable[Operation]) -> list[tuple[Operation, _Object]]:
 
 
 def _as_answer(operation: Operation, *, is_other_store: bool) -> Answer:
-    """Convert an S3 operation into an answer without a verdict.
+    """Convert a logged S3 request into an `Answer`, without judging the data in it.
 
-    An unexplained error of the server counts as noticed.
+    An unexplained error of the server counts as a detection of the fault.
     """
     http = operation.http
     reply = Reply(operation.is_ok, http.status, http.code, noticed_by=http.noticed_by)
@@ -205,7 +215,7 @@ def _worst_of(reads: Sequence[_Judged]) -> _Judged:
 
 
 def _without_overtaken(readings: Sequence[_Judged]) -> list[_Judged]:
-    """Drop each lagging read-back that a later one in the same stage has superseded."""
+    """Drop each outdated read of an S3 object that was repeated later in the same phase."""
     kept = []
     answered = set()
     for judged in reversed(readings):
@@ -219,6 +229,6 @@ def _without_overtaken(readings: Sequence[_Judged]) -> list[_Judged]:
 
 
 def all_answers(history: TrialHistory) -> list[ClientAnswer]:
-    """Return the answers that a user's traffic has reported, and those from the log."""
+    """Return all replies to clients in a trial: those to the user's traffic, and from S3."""
     answers = [*history.answers, *ObjectFindings(history).answers]
     return sorted(answers, key=lambda judged: judged.answer.at or 0.0)

@@ -28,9 +28,9 @@ PAUSE_S = 1.5
 
 
 class Outage(msgspec.Struct, frozen=True):
-    """A time in which writes through `nodes` were tried, and none succeeded.
+    """A time span in which writes through `nodes` were tried, and none succeeded.
 
-    `at_most_s` also counts the pauses of the workload next to it.
+    `at_most_s` is an upper bound, which includes adjoining times in which no write was tried.
     """
 
     seconds: float
@@ -55,7 +55,7 @@ def longest_outage_s(history: TrialHistory) -> float | None:
 
 
 def find_outages(history: TrialHistory) -> list[Outage]:
-    """Return all times between two successful writes, however short."""
+    """Return every gap between two successful writes to a store in a trial, however short."""
     outages: list[Outage] = []
     for store in write_logs(history):
         writes = sorted(store.writes, key=attrgetter("began"))
@@ -68,9 +68,10 @@ def find_outages(history: TrialHistory) -> list[Outage]:
 
 
 def _find_lost(history: TrialHistory, store: StoreLog) -> set[str]:
-    """Return the keys of the lost writes, which do not count as successes.
+    """Return the keys of lost writes, which do not count as successes in timing an outage.
 
-    A write that only a follower lacks has not failed. The last writer is not a follower.
+    A write that only a follower lacks is not included.
+    The node that took the last write is assumed not to be a follower.
     """
     layout = store.layout
     writers = [write.node for write in store.writes if write.is_ok and write.node in layout.writers]
@@ -130,9 +131,9 @@ def _find_gaps(
 def _find_own_time(
     history: TrialHistory, began: float, ended: float, resumers: set[str]
 ) -> list[tuple[float, float]]:
-    """Return the spans of a gap in the writes during which straybit itself kept nodes down.
+    """Return the parts of a write outage during which straybit itself kept nodes down.
 
-    If another node has taken over, it may have needed all that time.
+    Return none if another node took over, since the failover may have needed all that time.
     """
     spans, held = [], set[str]()
     for period in history.faults:
@@ -147,7 +148,10 @@ def _find_own_time(
 
 
 def _net_s(began: float, ended: float, spans: Sequence[tuple[float, float]]) -> float:
-    """Return the length of a period without these spans, which are in order and may overlap."""
+    """Return the seconds from `began` to `ended` that lie outside the given time spans.
+
+    The spans are in order, and may overlap.
+    """
     parts = _without(began, ended, spans)
     return sum(max(0.0, min(until, ended) - since) for since, until in parts)
 

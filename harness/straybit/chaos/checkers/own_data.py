@@ -38,10 +38,10 @@ CRASHES = frozenset({"Kill", "PowerLoss", "Reboot"})
 
 @dataclass(frozen=True)
 class DatasetHarm:
-    """Harm to one of the user's datasets.
+    """Harm to one of the user's tables, folders or other datasets.
 
-    In its sentence, `predicate` follows the dataset's name. With an `excuse`, the harm is not
-    proven.
+    `predicate` describes the harm in words that follow the dataset's name.
+    If there is an `excuse`, the harm is not proven.
     """
 
     store: str
@@ -69,7 +69,10 @@ class DatasetHarm:
 
 
 def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[DatasetHarm]:
-    """Yield the first proven harm of each dataset, or else the first that is possible."""
+    """Yield the harm that a trial did to the user's data in one store, file or container.
+
+    For each dataset, that is its first proven harm, or else the first that is possible.
+    """
     for change in check.changes:
         rules = _Rules(change, check, history).in_order()
         if harms := list(filter(None, (rule() for rule in rules))):
@@ -87,18 +90,18 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
 
 
 def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
-    """Return whether the checked data was lost in a disaster, and restored.
+    """Return whether a trial destroyed the user's data and then restored it from a backup.
 
-    In 0.9, only the layouts said so.
+    Histories of version 0.9 record that only with the workloads.
     """
     stores = history.workloads
     return check.is_restored or any(one.backup and one.name == check.store for one in stores)
 
 
 def was_left_behind(check: OwnDataCheck, history: TrialHistory) -> bool:
-    """Return whether the checked store has started without its data.
+    """Return whether a store's new container started without the user's data.
 
-    The application then sets it up.
+    The application then sets that store up from scratch.
     """
     emptied = {service for period in history.periods for service in period.emptied_services}
     layouts = (one for one in history.workloads if one.name == check.store)
@@ -136,7 +139,7 @@ def _harm_of_update(loss: UpdateLoss, check: OwnDataCheck) -> DatasetHarm:
 def _judge_migrated_files(
     change: FolderChange, check: OwnDataCheck, history: TrialHistory
 ) -> Iterator[DatasetHarm]:
-    """Yield the harm that an update did to files in a volume, unless the user accepted it."""
+    """Yield the harm that an application's update did to files in a volume, unless accepted."""
     name = name_change(check.owner, change.folder)
     if check.update is None or name in check.update.accepted:
         return
@@ -228,16 +231,14 @@ class _Rules:
 
     @property
     def _why_no_fault(self) -> str:
-        """An excuse for changed data, unless a node has restarted.
-
-        Only a restart makes a node read old data from its disk again.
-        """
+        """Why a change to the user's data may not be the fault's doing; "" after a restart."""
         return "" if self.check.has_restarted else "a client may have done that"
 
     def _unrestored(self) -> DatasetHarm | None:
-        """Return the harm if the restore lacks items, or has other values.
+        """Return the harm if a restored dataset lacks items, or has other values in them.
 
-        Only those items count that were the same before the backup and before the disaster.
+        Only items count that were the same before the backup and just before the data was
+        destroyed.
         """
         change = self.change
         if not change.has_loss:
@@ -273,9 +274,9 @@ class _Rules:
         return self._harm(Risk.WRONG_DATA, predicate, may_pass=False)
 
     def _discarded(self) -> DatasetHarm | None:
-        """Return the harm if rows were lost because their file was in a discarded place.
+        """Return the harm if rows were lost because their file did not outlive its container.
 
-        A new container may make a database again, but then with the same rows.
+        A new container may create the database again, which is harmless only with the same rows.
         """
         place = self.change.discarded_with
         if place is None or not self._lacks_old_items:
@@ -289,7 +290,7 @@ class _Rules:
         return change.has_loss or change.same_values < change.sampled
 
     def _describe_all_lost(self) -> str:
-        """Describe a loss of old items, even if new ones have taken their keys."""
+        """Describe how many rows or other items a dataset lost, even if new ones reuse the keys."""
         change = self.change
         if change.is_gone or not change.sampled:
             return self._describe_loss()
@@ -306,18 +307,18 @@ class _Rules:
 
     @property
     def _is_refilled(self) -> bool:
-        """Whether the dataset has as many items again, as if a start had refilled it.
+        """Whether a wiped dataset is as large as before, as if a starting service refilled it.
 
-        A table that had only grown is refilled by its users, and not by a start.
+        A table that had only been seen to grow is refilled by its users, and not by a start.
         """
         change = self.change
         has_as_many = (change.size_after or 0) >= change.held
         return has_as_many and not (change.is_gone or (change.only_grew and change.is_emptied))
 
     def _wiped(self) -> DatasetHarm | None:
-        """Return the harm if the start of a service has wiped the dataset.
+        """Return the harm if a service wiped one of the user's datasets when it started.
 
-        What the application deletes while it runs is not judged.
+        This rule ignores what the application deletes while it runs.
         """
         change = self.change
         if not (self._started and change.held and self._lacks_old_items):
@@ -350,9 +351,9 @@ class _Rules:
         return None if change.is_explained else self._blame_nobody(Risk.LOST_OLD_DATA, loss)
 
     def _emptied(self) -> DatasetHarm | None:
-        """Return the harm if a restart has emptied a volatile dataset.
+        """Return the harm if a restart emptied a dataset that its store does not keep durably.
 
-        The application may have filled it again, or may yet declare an empty one again.
+        The application may have filled the dataset again, or may yet create an empty one again.
         """
         change = self.change
         if not change.was_reset:
@@ -440,7 +441,10 @@ class _Rules:
         return change.is_counted is None and self._is_work_of_client()
 
     def _is_work_of_client(self) -> bool:
-        """Return whether a client may have caused the loss, in a store that counts no edits."""
+        """Return whether an ordinary client may have deleted or changed the user's missing data.
+
+        This is for stores that keep no count of their updates and deletes.
+        """
         change, check = self.change, self.check
         if not check.has_restarted:  # only a restart makes a node read old data again
             return bool(check.other_writer) or not change.is_emptied

@@ -33,8 +33,9 @@ Younger writes are always on their way.
 
 
 class Reading(msgspec.Struct, frozen=True):
-    """One pass of reads through `node`, with the keys that lacked their value.
+    """The result of reading the workload's keys once through `node`.
 
+    It lists the keys that were missing or changed.
     `error` says why the `unread` keys could not be read.
     """
 
@@ -50,12 +51,12 @@ class Reading(msgspec.Struct, frozen=True):
 
     @property
     def is_complete(self) -> bool:
-        """Whether the reads showed every required key with its value."""
+        """Whether a node returned every key that it must have, each with the right value."""
         return not (self.missing or self.changed or self.unread)
 
 
 class StoreLog:
-    """The finished operations of the workload on one store."""
+    """The default workload's finished reads and writes on one store."""
 
     def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
         self.layout = layout
@@ -74,19 +75,22 @@ class StoreLog:
 
     @cached_property
     def writes(self) -> list[Operation]:
-        """The trial's own writes."""
+        """The workload's writes in this trial, without those from earlier trials."""
         return [put for put in self.puts.values() if put.invoked >= self.layout.first_event]
 
     @cached_property
     def due(self) -> dict[str, Operation]:
-        """The writes that the audit must check, by key: those that ended before its cut-off."""
+        """The writes that the final read-back must check, by key.
+
+        In a storm, that leaves out those that ended too late for the current round.
+        """
         if (until := self.layout.owed_until) is None:
             return self.puts
         return {key: put for key, put in self.puts.items() if put.completed < until}
 
     @cached_property
     def promised(self) -> dict[str, Operation]:
-        """The writes that must be there, including those of earlier trials."""
+        """The acknowledged writes that the store must have, including those of earlier trials."""
         excused = {*self.layout.deleted, *self.after_backup}
         if (backup := self.layout.backup) is not None:
             excused.update(backup.forgiven)
@@ -96,7 +100,7 @@ class StoreLog:
 
     @cached_property
     def before_restore(self) -> dict[str, Operation]:
-        """The acknowledged writes that a disaster has taken, once the restore has ended."""
+        """The acknowledged writes from before a backup was restored; empty until it is restored."""
         if (backup := self.layout.backup) is None:
             return {}
         gone = {*self.layout.deleted, *backup.forgiven}
@@ -105,15 +109,15 @@ class StoreLog:
 
     @property
     def after_backup(self) -> list[str]:
-        """The keys of the writes that ended after the backup began, which it need not have."""
+        """The keys that a backup may lack, because their writes ended after it began."""
         first_event = self.layout.backup.first_event if self.layout.backup else 0
         return [key for key, put in self.before_restore.items() if put.completed >= first_event]
 
     @cached_property
     def restored(self) -> set[str] | None:
-        """The keys from before the restore that some node showed in the audit.
+        """The keys that were written before a backup's restore, and read back after it.
 
-        None if no node was read.
+        It is None if no node was read.
         """
         if not self.before_restore or (since := self.layout.last_audit) is None:
             return None
@@ -127,41 +131,41 @@ class StoreLog:
 
     @cached_property
     def values(self) -> dict[str, str | None]:
-        """The digest that was sent for each key, even if that write failed."""
+        """The digest of the value that was written to each key, even if that write failed."""
         requests = (put.request for put in self.puts.values())
         return {request.key: request.value for request in requests if isinstance(request, Put)}
 
     @property
     def listings(self) -> list[Operation]:
-        """The reads that report how often they showed each key."""
+        """The reads of many keys that report how often each key occurred, to reveal duplicates."""
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return [read for reads in readings for read in reads if read.repeats is not None]
 
     @cached_property
     def has_left_baseline(self) -> bool:
-        """Whether anything was read after the baseline.
+        """Whether the workload has read the store since the trial's baseline phase ended.
 
-        Until then, even a cache must show every write.
+        Until then, even a cache must return every write.
         """
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return any(reads[0].stage is not TrialStage.BASELINE for reads in readings)
 
     def may_have_expired(self, key: str, at: float) -> bool:
-        """Return whether the store need not have a key at that time."""
+        """Return whether a store may have expired or evicted a key by a given time."""
         if self.layout.is_cache and self.has_left_baseline:
             return True
         keeps_s = self.layout.keeps_data_s
         return keeps_s is not None and at >= self.puts[key].began + keeps_s
 
     def last_answers(self, node: str, keys: Collection[str]) -> dict[str, str | None]:
-        """Return what a node has last shown of each of these keys that it was asked for."""
+        """Return a node's latest answer for each of the given keys that it was asked for."""
         reads = (read for reads in self._reads[node].values() for read in reads) if keys else ()
         return {key: value for read in reads for key, value in _results_of(read) if key in keys}
 
     def count_vanishings(self, keys: Collection[str]) -> int:
-        """Return the largest number of readings through one node in which keys newly vanished.
+        """Return in how many separate reads one node lost further keys, for the worst node.
 
-        Only keys count that the node had shown before.
+        Only those of the given keys count that the node had returned before.
         """
         counts: Counter[str] = Counter()
         for node, by_number in self._reads.items():
@@ -176,9 +180,9 @@ class StoreLog:
 
     @cached_property
     def reads(self) -> list[Reading]:
-        """The summary of each reading since the fault began.
+        """The result of each pass of reads through a node since the fault began.
 
-        Its lists of keys are only examples.
+        Each result lists only a few examples of its missing and changed keys.
         """
         readings = []
         for by_number in self._reads.values():
@@ -191,7 +195,7 @@ class StoreLog:
 
     @cached_property
     def audit(self) -> dict[str, Reading]:
-        """The final reading of all writes through each node."""
+        """For each node, the result of reading all writes back after the recovery."""
         if (since := self.layout.last_audit) is None:
             return {}
         audit = self.holdings(since, TrialStage.RECOVERY)
@@ -201,7 +205,7 @@ class StoreLog:
         return audit
 
     def holdings(self, since: int, stage: TrialStage) -> dict[str, Reading]:
-        """Return which of the writes before an event each node has shown since that event."""
+        """Return, for each node, which writes before event number `since` it has shown since."""
         keys = [key for key, put in self.promised.items() if put.completed < since]
         holdings = {}
         for node in sorted(self._reads):
@@ -214,7 +218,7 @@ class StoreLog:
 
 
 class _NodeView:
-    """A tracker of the keys that one node last lacked or had wrong."""
+    """Tracks the keys that were missing or wrong when one node was last read."""
 
     def __init__(self, store: StoreLog) -> None:
         self._store = store
@@ -222,9 +226,9 @@ class _NodeView:
         self._wrong: dict[str, None] = {}
 
     def update(self, reads: Sequence[Operation]) -> None:
-        """Apply the reads of one reading to the tracked keys.
+        """Update which keys a node lacks or has wrong, from one pass of reads through it.
 
-        If its reads meet several servers, the worst answer counts.
+        If those reads reach several servers, the worst answer counts.
         """
         results = [pair for read in reads for pair in _results_of(read)]
         if self._lacking or self._wrong:
@@ -240,7 +244,10 @@ class _NodeView:
                 self._wrong[key] = None
 
     def summarize(self, reads: Sequence[Operation]) -> Reading:
-        """Return a `Reading` for the reads that `update` has just applied."""
+        """Summarize one pass of reads through a node, with examples of missing and wrong keys.
+
+        Call `update` with the same reads first.
+        """
         ended = reads[-1].ended
         lacking = _answered_among(self._lacking, reads)
         missing = (key for key in lacking if not self._store.may_have_expired(key, ended))
@@ -255,7 +262,10 @@ class _NodeView:
 
 
 class _AuditedNode(_NodeView):
-    """A node's tracker that also collects a stage's last audit, from the event `since`."""
+    """Tracks a node's missing and wrong keys, and collects its last full read-back.
+
+    That is the one in the given phase of the trial, which begins at the event number `since`.
+    """
 
     def __init__(self, store: StoreLog, node: str, since: int, stage: TrialStage) -> None:
         super().__init__(store)
@@ -296,9 +306,9 @@ class _AuditedNode(_NodeView):
             self._missed_at.setdefault(key, reads[-1].ended)
 
     def holding(self, keys: Sequence[str]) -> Reading:
-        """Return what the node held of these keys in the audit.
+        """Return which of the given keys a node lacked or had wrong in the final read-back.
 
-        A read that fails does not withdraw what an earlier audit missed.
+        A key that an earlier read-back missed stays missing if its next read fails.
         """
         reads = self.audit_reads
         gone = self._missing | (self._missed_at.keys() & self._lacking.keys())
@@ -316,9 +326,9 @@ class _AuditedNode(_NodeView):
         )
 
     def _find_expired(self, gone: Collection[str]) -> set[str]:
-        """Return the missing keys that may simply have expired.
+        """Return those of a node's missing keys that may simply have expired.
 
-        A write that was missed in its lifetime stays lost, unless the node was only behind.
+        A key that was missing before its expiry time counts as lost, unless the node only lagged.
         """
         store = self._store
         now = self.audit_reads[-1].ended
@@ -337,7 +347,7 @@ def _results_of(read: Operation) -> Iterable[tuple[str, str | None]]:
 
 
 def _answered_among(keys: Collection[str], reads: Sequence[Operation]) -> Iterable[str]:
-    """Return the keys among `keys` for which a reading got an answer."""
+    """Return those of `keys` that any of the given reads asked for and got an answer to."""
     answered: list[str] = []
     for request in (read.request for read in reads if read.is_ok):
         if not isinstance(request, List):
@@ -356,7 +366,7 @@ def _last_error(reads: Sequence[Operation]) -> str:
 def find_owed(store: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, list[str]]:
     """Return, for each node, the keys that it should hold as a replica but lacks.
 
-    The holder of a shard may lack a write if a node outside that shard shows it: it has moved.
+    A node of a shard may lack a write if a node outside that shard has it: the write has moved.
     """
     layout = store.layout
     not_shown = {
@@ -379,7 +389,7 @@ def find_owed(store: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, lis
 
 
 def count_copies(holdings: Mapping[str, Reading]) -> int:
-    """Return the smallest number of nodes that showed any one write."""
+    """Return how many nodes hold the write that has the fewest intact replicas."""
     lacking: Counter[str] = Counter()
     for reading in holdings.values():
         lacking.update({*reading.missing, *reading.changed, *reading.unread})

@@ -23,12 +23,15 @@ from straybit_faults.receipt import Receipt
 
 
 def judge_history(history: TrialHistory) -> records.Trial:
-    """Return the record of a trial. The same history always gives the same record."""
+    """Judge a trial's history, and return the trial's record with its outcome.
+
+    The same history always gives the same record.
+    """
     return make_record(TrialFindings(history))
 
 
 def make_record(findings: TrialFindings) -> records.Trial:
-    """Return a trial's record, made from the findings about its history."""
+    """Return a trial's record with its outcome, made from the results of all checkers."""
     history = findings.history
     spread = findings.spread
     clients = findings.clients
@@ -91,7 +94,10 @@ def trial_record(
     recovered_s: float | None,
     **other_fields: Any,  # noqa: ANN401 - passed on to the record
 ) -> records.Trial:
-    """Judge the evidence and return the record, with times that count from `start`."""
+    """Decide a trial's outcome from its evidence, and return the trial's record.
+
+    The times in the record count from `start`.
+    """
     sent_at = min((receipt.sent for receipt in receipts if receipt.sent is not None), default=None)
     read_times = [receipt.felt for receipt in receipts if receipt.felt is not None]
     detection_times = [detection.at_s for detection in detections if detection.at_s is not None]
@@ -140,7 +146,10 @@ def _is_host_to_blame(findings: TrialFindings) -> bool:
 
 
 def _links_with_wrong_answers(findings: TrialFindings) -> list[str]:
-    """Return the client links that served wrong data, not counting the flipped reply itself."""
+    """Return the links on which clients accepted wrong data without noticing.
+
+    The reply to the flipped request itself does not count.
+    """
     flipped = {(receipt.proxy, receipt.identity) for receipt in findings.delivery.receipts}
     links = set()
     for answer in findings.clients.misled:

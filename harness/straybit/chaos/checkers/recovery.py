@@ -53,11 +53,11 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def broken_since(self) -> float:
-        """The start time for the recovery's lower bound, `at_least_s`."""
+        """The moment from which the lower bound on the recovery time, `at_least_s`, counts."""
         return (self.since or 0.0) if self.at_least_since is None else self.at_least_since
 
     def meets(self, limit_s: float) -> bool:
-        """Return whether the system is known to have recovered within the limit."""
+        """Return whether the system is known to have recovered within `limit_s` seconds."""
         return self.at_most_s is not None and self.at_most_s <= limit_s
 
     def is_late(self, limit_s: float) -> bool:
@@ -66,7 +66,7 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def check_recovery(history: TrialHistory) -> RecoveryBounds:
-    """Return the bounds of the slowest recovery in a trial."""
+    """Return the lower and upper bounds on the time of the slowest recovery in a trial."""
     recoveries = check_recoveries(history)
     if recoveries[-1].at_most_s is None:
         return recoveries[-1]
@@ -84,7 +84,11 @@ def _raise_lower_bound(
 
 
 def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
-    """Return the bounds for each disruption that ended inside the block, and then for its end."""
+    """Return the bounds on the time of each recovery in a trial.
+
+    There is one for each disruptive fault that ended before the trial's `with` block did, and a
+    last one for the end of that block.
+    """
     last = _last_recovery(history)
     if history.is_repair or last.since is None or last.at_most_s is None:
         return [last]
@@ -99,7 +103,7 @@ def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
 
 
 def _last_recovery(history: TrialHistory) -> RecoveryBounds:
-    """Return the bounds of the recovery at the end of the trial."""
+    """Return the lower and upper bounds on the time of the recovery that ends a trial."""
     start = history.recovery
     rounds = history.rounds(TrialStage.RECOVERY)
     if start is None or not rounds:
@@ -137,9 +141,9 @@ def _bounds_from(
 
 
 def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -> RecoveryBounds:
-    """Return the bounds of the recovery from a fault that ended before the block did.
+    """Return the bounds on the recovery time from a fault that ended in mid-trial.
 
-    The fault is only to blame for failures while it was the latest one.
+    Failed probes are blamed on that fault only while it was the most recent one.
     """
     assert last.since is not None
     start = RecoveryStart(began=ended, ended=ended)
@@ -168,7 +172,7 @@ def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -
 
 
 def _interludes_since(history: TrialHistory, since: float) -> list[list[ProbeRound]]:
-    """Return the rounds of probes between faults, grouped by the gap in which they ran."""
+    """Return the probes that ran between a trial's faults, in one group for each such pause."""
     ends = sorted(
         one.ended for one in history.periods if one.is_disruptive and one.ended is not None
     )
@@ -197,7 +201,7 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
 def without_data(
     bounds: RecoveryBounds, history: TrialHistory, times: Sequence[float]
 ) -> RecoveryBounds:
-    """Raise a recovery's lower bound to the last of the `times` when data was incomplete."""
+    """Raise the lower bound on a recovery time to the last read that found data incomplete."""
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
@@ -205,7 +209,7 @@ def without_data(
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:
-    """Return the last probe that failed, and the round after it."""
+    """Return the last probe that failed in a recovery, and the next pass through the probes."""
     following = None
     for probes in reversed(rounds):
         for result in reversed(probes.results):

@@ -23,7 +23,7 @@ from straybit.chaos.history.operations import Operation, Put, PutIf, Status
 
 
 class ReadVerdict(StrEnum):
-    """The verdict on one read."""
+    """The verdict on the value that one read of a key returned, such as right or lost."""
 
     RIGHT = "right"
     WRONG = "wrong"
@@ -34,7 +34,7 @@ class ReadVerdict(StrEnum):
 
 
 class Version(msgspec.Struct, frozen=True):
-    """A write that was not refused. None is the value of a delete."""
+    """One write to a key that was not refused, with its start and end. A delete's value is None."""
 
     value: Hashable
     began: float
@@ -50,12 +50,15 @@ def may_have_effect(write: Operation) -> bool:
 
 
 def value_written(write: Operation) -> str | None:
-    """Return the value of a put, or None for a delete."""
+    """Return the value that a write stores in its key, or None if it is a delete."""
     return write.request.value if isinstance(write.request, Put | PutIf) else None
 
 
 class Register:
-    """A model of one key's valid values. The key does not exist before its first write."""
+    """A model of which values a read of one key may return, given the writes to that key.
+
+    The key does not exist before its first write.
+    """
 
     def __init__(self, versions: Iterable[Version]) -> None:
         in_order = sorted([_UNWRITTEN, *versions], key=attrgetter("acknowledged"))
@@ -67,7 +70,7 @@ class Register:
 
     @classmethod
     def of(cls, writes: Iterable[Operation]) -> Register:
-        """Return the register that results from these puts and deletes."""
+        """Build the model of one key's allowed values from its logged writes and deletes."""
         versions = []
         for write in writes:
             if may_have_effect(write):
@@ -76,7 +79,10 @@ class Register:
         return cls(versions)
 
     def judge(self, value: Hashable, *, began: float, ended: float = math.inf) -> ReadVerdict:
-        """Judge what a read returned. With `began=0`, any earlier value is right, too."""
+        """Return whether a value that was read from the key is right, wrong or lost.
+
+        With `began=0`, an outdated value counts as right, too.
+        """
         # The write that began last has replaced all writes that had ended by then.
         replaced_before = self._last_starts[bisect.bisect_right(self._ends, began) - 1]
         for version in reversed(self._by_value.get(value, ())):

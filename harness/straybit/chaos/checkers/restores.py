@@ -18,7 +18,10 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class Restore:
-    """The analysis of one store's writes after a restore. A *write* is an acknowledged one."""
+    """An analysis of which acknowledged writes to one store came back from a restored backup.
+
+    In this class, a *write* is always an acknowledged one.
+    """
 
     def __init__(self, log: StoreLog, backup: BackupRecord) -> None:
         self.log = log
@@ -26,28 +29,28 @@ class Restore:
 
     @property
     def was_read(self) -> bool:
-        """Whether any node was read after the restore."""
+        """Whether any node of the store was read after its backup was restored."""
         return self.log.restored is not None
 
     @property
     def has_left_out_all(self) -> bool:
-        """Whether the restore brought back none of the writes."""
+        """Whether the restored backup brought back none of the workload's writes."""
         return self.was_read and not self.log.restored
 
     @cached_property
     def writes(self) -> list[Operation]:
-        """All writes before the disaster, in the order of their ends."""
+        """All acknowledged writes before the store's data was destroyed, ordered by their ends."""
         return list(self.log.before_restore.values())
 
     @property
     def overlap(self) -> int:
-        """How many writes were in progress during the backup."""
+        """How many of the workload's writes were in progress while the backup was taken."""
         backup = self.backup
         return sum(one.ended >= backup.began and one.began <= backup.ended for one in self.writes)
 
     @cached_property
     def missing(self) -> list[Operation]:
-        """The writes that no node has after the restore, in the order of their ends."""
+        """The writes that no node has after a backup was restored, ordered by their ends."""
         restored = self.log.restored or ()
         now = max((reading.ended for reading in self.log.audit.values()), default=0.0)
         absent = (write for write in self.writes if write.key not in restored)
@@ -55,31 +58,37 @@ class Restore:
 
     @property
     def lost_s(self) -> float | None:
-        """The time from the oldest missing write to the last write; None if that is not known."""
+        """How many seconds of writes were lost by restoring a backup, or None if unknown.
+
+        That is the time from the oldest missing write to the last write.
+        """
         if not self.log.restored:
             return None
         return self.writes[-1].ended - self.missing[0].ended if self.missing else 0.0
 
     @property
     def exposed_s(self) -> float:
-        """How long the writes went on after the backup."""
+        """How many seconds the workload kept writing after the backup had finished."""
         return max(0.0, self.writes[-1].ended - self.backup.ended) if self.writes else 0.0
 
     @property
     def has_later_writes(self) -> bool:
-        """Whether any write from after the backup is back, as from an archive of the log."""
+        """Whether a restore brought back any write that was made after the backup.
+
+        That can happen if the store also archives its write-ahead log.
+        """
         restored = self.log.restored or ()
         return any(one.began > self.backup.ended and one.key in restored for one in self.writes)
 
     @property
     def age_s(self) -> float:
-        """How far the backup's data lags behind its start time; 0 if it has all earlier writes."""
+        """How many seconds a backup's data lags behind the backup's start; 0 if it does not."""
         owed = (write for write in self.missing if write.completed < self.backup.first_event)
         return max((self.backup.began - write.ended for write in owed), default=0.0)
 
     @cached_property
     def shards(self) -> Sequence[Sequence[Operation]]:
-        """The writes grouped by shard, or no groups if it is not known which shard has which."""
+        """The writes before a restore, grouped by shard; empty if their shards are not known."""
         layout = self.log.layout
         if layout.is_application:  # its workers may finish them in any order
             return []
@@ -94,7 +103,10 @@ class Restore:
 
     @cached_property
     def holes(self) -> list[Operation]:
-        """The missing writes that were acknowledged before a restored one was sent."""
+        """The writes that a restored backup lacks, although it has later ones.
+
+        Each of them was acknowledged before a restored write was sent.
+        """
         restored = self.log.restored or ()
         missing = {write.key for write in self.missing}
         holes = []
@@ -105,7 +117,7 @@ class Restore:
 
 
 def find_restores(history: TrialHistory) -> list[Restore]:
-    """Return the finished restores of a trial, except those of caches."""
+    """Return an analysis for each store that a trial restored from a backup, except caches."""
     if not history.has_restore:
         return []
     backups = ((log, log.layout.backup) for log in store_logs(history) if not log.layout.is_cache)

@@ -17,7 +17,7 @@ from straybit.chaos.history.records import TrialHistory
 def find_risks(findings: TrialFindings, limit_s: float | None = None) -> list[Risk]:
     """Return the kinds of harm in a trial, each once.
 
-    `limit_s` is for the recovery, and by default its budget.
+    `limit_s` is the time limit for the recovery, by default the trial's budget.
     """
     limit_s = findings.recovery_limit_s if limit_s is None else limit_s
     found = {*_to_data(findings), *_to_service(findings, limit_s)}
@@ -25,7 +25,7 @@ def find_risks(findings: TrialFindings, limit_s: float | None = None) -> list[Ri
 
 
 def find_workload_risks(findings: TrialFindings) -> list[Risk]:
-    """Return the kinds of harm to data that neither the user's own data nor a `state` has shown."""
+    """Return the kinds of harm that showed only in straybit's test data, not in the user's."""
     of_users = {*OwnDataFindings(findings.history).find_risks(), *_to_state(findings)}
     of_workloads = {risk for data in findings.data for risk in data.find_risks()} - of_users
     return [risk for risk in Risk if risk in of_workloads]

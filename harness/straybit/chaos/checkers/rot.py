@@ -24,7 +24,7 @@ CLIENT_CHECKSUM = "client:checksum"
 
 
 class RotFindings:
-    """The findings about one file with bit rot."""
+    """The checker's results on one file with bit rot: its harm, detection and repair."""
 
     def __init__(self, rot: RotHistory, history: TrialHistory) -> None:
         self.rot = rot
@@ -36,7 +36,10 @@ class RotFindings:
 
     @cached_property
     def wrong(self) -> list[str]:
-        """A line for each wrong answer. A node that lacks data has the budget to catch up."""
+        """A line for each wrong answer that the system gave after bit rot.
+
+        Missing data counts only once the node has had the recovery budget to catch up.
+        """
         lines: list[str] = []
         for probes in self.rot.rounds:
             lines += map(str, probes.reads_with(ReadResult.WRONG))
@@ -50,7 +53,7 @@ class RotFindings:
         return lines
 
     def _is_overdue(self, probes: RotRound) -> bool:
-        """Return whether the damaged node's budget to catch up had run out before this round."""
+        """Return whether a check began after a node's time to catch up from bit rot was over."""
         if probes.unhealthy or self.rot.is_control:
             return False
         load = load_for_waits(self._history)
@@ -59,7 +62,10 @@ class RotFindings:
 
     @cached_property
     def reached(self) -> dict[str, str]:
-        """The evidence for each other node that stores the damage, and does not just forward it."""
+        """The other nodes to which bit rot has spread, each with a line of evidence.
+
+        Such a node stores the damaged data, and does not just forward it.
+        """
         evidence = {}
         for read in self.rot.reads_without_node or ():
             if read.result in (ReadResult.WRONG, ReadResult.MISSING):
@@ -71,12 +77,12 @@ class RotFindings:
 
     @property
     def harm(self) -> list[str]:
-        """A line for each piece of wrong data, worst first."""
+        """A line for each piece of wrong data that bit rot has caused, worst first."""
         return [*self.reached.values(), *self.wrong]
 
     @property
     def has_changed_data(self) -> bool:
-        """Whether some of the wrong data is a changed value, and not only a missing one."""
+        """Whether bit rot caused a changed value, and not only missing ones."""
         reads = (read for one in self.rot.rounds for read in one.reads_with(ReadResult.MISSING))
         return not set(self.harm).issubset(map(str, reads))
 
@@ -84,7 +90,10 @@ class RotFindings:
 
     @cached_property
     def detections(self) -> tuple[Detection, ...]:
-        """The first notice of each check on each node, or else the repair that a read caused."""
+        """The detections of a file's bit rot: the first report of each check on each node.
+
+        Without any report, a repair of the file that a read has caused counts as the detection.
+        """
         first: dict[tuple[str, str], Detection] = {}
         for detection in (*self._logged(), *self._rejected()):
             first.setdefault((detection.by, detection.service), detection)
@@ -95,9 +104,9 @@ class RotFindings:
         return ()
 
     def _served_before_reading(self, probes: RotRound) -> bool:
-        """Return whether the node was up in this round, and had not yet read the file.
+        """Return whether a check found the node up before it had read its damaged file.
 
-        That rules out a node that loads and replaces the file at every start, without a check.
+        That rules out a node that loads and replaces the file at every start, without verifying it.
         """
         is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
         return is_up and not probes.file.file_was_read and not probes.file.is_repaired
@@ -125,13 +134,16 @@ class RotFindings:
 
     @property
     def readable_since(self) -> float:
-        """When the damaged node worked again, so that reads could make it meet the damage."""
+        """When the node with bit rot worked again, so that reads could reach its damaged data."""
         healthy = [probes for probes in self.rot.rounds if not probes.unhealthy]
         working = [probes for probes in healthy if not probes.problems]
         return [*working, *healthy, self.latest][0].ended
 
     def detected_after_s(self, by: str | None = None) -> float | None:
-        """Return the seconds from `readable_since` until a check, or any, noticed the damage."""
+        """Return the seconds until bit rot was detected, from when its node worked again.
+
+        `by` names a check or an algorithm; by default, any counts. Return None without a detection.
+        """
         for detection in self.detections:
             if by in (None, detection.by, detection.algorithm):
                 return max(0.0, (detection.at_s or 0.0) - self.readable_since)
@@ -139,7 +151,7 @@ class RotFindings:
 
     @cached_property
     def repaired_at(self) -> float | None:
-        """When the node was first seen to have the right data for good, and to serve it."""
+        """When a node was first seen to have repaired its bit rot for good, and to work."""
         repaired_at = None
         for probes in self.rot.rounds:
             is_wrong = probes.reads_with(ReadResult.WRONG, ReadResult.MISSING)
@@ -151,22 +163,22 @@ class RotFindings:
 
     @property
     def has_named_damage(self) -> bool:
-        """Whether a check of the damaged node itself has logged the damage.
+        """Whether a check in the node with bit rot has itself logged that damage.
 
-        Its exit is then no crash.
+        An exit of that node then does not count as a crash.
         """
         return any(detection.service == self.rot.service for detection in self._logged())
 
     @property
     def keeps_exiting(self) -> bool:
-        """Whether the node has named the damage, and its restart policy has failed repeatedly."""
+        """Whether a node has logged its bit rot, and exits again after each automatic restart."""
         receipt = self.rot.receipt
         exits = [one for one in self._history.exits if one.service == self.node and not one.host]
         return sum(one.t >= receipt.at for one in exits) >= MAX_EXITS and self.has_named_damage
 
     @property
     def refusal(self) -> str:
-        """A sentence on how the node refuses to use the damaged file, or an empty string."""
+        """A sentence on how a node refuses to use its file with bit rot, or an empty string."""
         latest = self.latest
         if 0 < len(latest.reads_with(ReadResult.REJECTED)) == len(latest.problems):
             return f"{self.node} keeps serving the damage, and its clients reject that"
@@ -180,7 +192,7 @@ class RotFindings:
 
     @property
     def refusal_errors(self) -> list[str]:
-        """The errors with which the running node refuses reads, as long as the damage is there."""
+        """The errors with which a running node refuses reads while its bit rot is unrepaired."""
         if not self.refusal or self.latest.is_down or self.latest.file.is_repaired:
             return []
         reads = self.latest.reads_with(ReadResult.FAILED)
@@ -190,14 +202,14 @@ class RotFindings:
 
     @property
     def was_met(self) -> bool:
-        """Whether the node is known to have read the damage."""
+        """Whether the node with bit rot is known to have read the damaged part of its file."""
         file = self.latest.file
         was_rewritten = file.file_was_read and file.is_repaired
         return bool(self.harm or self.detections or file.page_was_read or was_rewritten)
 
     @property
     def doubt(self) -> str:
-        """Why the absence of harm proves nothing, or an empty string."""
+        """Why finding no harm after bit rot proves nothing, or an empty string."""
         rot = self.rot
         if rot.is_control:
             checks = [detection.by for detection in self.detections]
@@ -215,7 +227,7 @@ class RotFindings:
         return "" if self.refusal else rot.why_unchecked
 
     def describe(self) -> str:
-        """Describe what was damaged, and what became of it."""
+        """Describe which file had bit rot, and whether its node repaired or refused it."""
         if self.rot.is_control:
             return f"nothing was changed in {self.rot.receipt.path} of {self.node}"
         fate = self.refusal
@@ -227,7 +239,7 @@ class RotFindings:
 def with_restarts(
     bounds: RecoveryBounds, rots: Sequence[RotFindings], history: TrialHistory
 ) -> RecoveryBounds:
-    """Return recovery bounds that include the time that damaged nodes took to work again."""
+    """Extend the bounds on a recovery time by how long nodes with bit rot took to work again."""
     for findings in rots:
         if problems := findings.latest.problems:
             lines = (findings.refusal or problems[0], *bounds.problems)

@@ -38,7 +38,7 @@ class Spread:
         self._damage_counts: list[int] = []
 
     def add(self, damages: Sequence[Damage], step: Step = None, *, at: float = 0.0) -> None:
-        """Record all wrong values that exist after one more step."""
+        """Record the wrong values that the services hold at one more check of their state."""
         self.all_damage.update(damages)
         self._trace(damages, step or (), at)
         if step is not None:
@@ -56,14 +56,14 @@ class Spread:
 
     @property
     def adopted(self) -> bool:
-        """Whether a receiver held a wrong value."""
+        """Whether a service that received a flipped message then held a wrong value."""
         return any(self.is_receiver(damage.service) for damage in self.all_damage)
 
     @property
     def half_life(self) -> int | None:
-        """The number of steps from the peak of wrong values until half were gone.
+        """How many message exchanges it took for half of the services' wrong values to go.
 
-        None if that never happened.
+        The count starts when the most values were wrong. It is None if half never went away.
         """
         peak = max(self._damage_counts, default=0)
         if not peak:
@@ -75,14 +75,14 @@ class Spread:
         return None
 
     def example(self) -> str:
-        """Describe one wrong value, preferably one that was passed on by another service."""
+        """Describe one wrong value in a service's state, preferably one that has spread."""
         if not self.all_damage:
             return ""
         passed_on = [damage for damage in self.all_damage if not self.is_receiver(damage.service)]
         return str(min(passed_on or self.all_damage))
 
     def _trace(self, damages: Sequence[Damage], participants: tuple[str, ...], at: float) -> None:
-        """Record when each new wrong value was seen, and how far it has travelled.
+        """Record when each new wrong value appeared in a server, and over how many hops it came.
 
         `participants` are the services that have just exchanged messages.
         A wrong value that changes into another wrong value is not new.

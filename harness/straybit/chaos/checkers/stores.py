@@ -22,9 +22,9 @@ def service_of_node(node: str) -> str:
 
 
 def stores_by_service(history: TrialHistory) -> dict[str, str]:
-    """Return the name of each service's store, or nothing unless there are several stores.
+    """Return the name of the store that each service belongs to; empty with only one store.
 
-    Two kinds of client on the same nodes use one store.
+    Two kinds of client on the same nodes count as one store.
     """
     stores: dict[str, str] = {}
     for layout in history.workloads:
@@ -36,24 +36,24 @@ def stores_by_service(history: TrialHistory) -> dict[str, str]:
 
 
 def name_stores(history: TrialHistory, nodes: Iterable[str]) -> list[str]:
-    """Return the stores that have any of these nodes, if there are several to choose from."""
+    """Return the names of the stores with any of the given nodes; empty with only one store."""
     services = set(map(service_of_node, nodes))
     stores = stores_by_service(history)
     return list(dict.fromkeys(store for service, store in stores.items() if service in services))
 
 
 def about_store(history: TrialHistory, store: str, line: str) -> str:
-    """Begin a line with the name of its store, if the workloads had others, too."""
+    """Prefix a line of a report with its store's name, if the trial used several stores."""
     has_others = len(history.usual_layouts) > 1
     return f"{store}: {line}" if has_others else line
 
 
 def in_store(history: TrialHistory, store: str, problem: Problem) -> Problem:
-    """Return a problem labelled with its store, in the same way as `about_store`."""
+    """Return a probe's problem with its store set, and named in the text if there are several."""
     sentence = about_store(history, store, problem.sentence)
     return msgspec.structs.replace(problem, store=store, sentence=sentence)
 
 
 def unread_in(history: TrialHistory, store: str, line: str) -> Problem:
-    """Return the problem of a store with data that could not be read."""
+    """Return a `Problem` saying that some of a store's data could not be read."""
     return in_store(history, store, Problem(ProblemKind.UNREADABLE, line))

@@ -29,7 +29,7 @@ from straybit.chaos.history.records import (
 
 
 def symptoms_of(history: TrialHistory, outage: FaultPeriod) -> list[ProbeResult]:
-    """Return the probes that failed because of an outage."""
+    """Return the probes that failed because a given fault took nodes down."""
     symptoms = []
     for probes in _looks_at(history, outage):
         failed = [result for result in probes.results if result.problems]
@@ -40,9 +40,10 @@ def symptoms_of(history: TrialHistory, outage: FaultPeriod) -> list[ProbeResult]
 
 
 def has_shared_symptom(history: TrialHistory, outage: FaultPeriod) -> bool:
-    """Return whether the test's own probe failed while this and other nodes were down together.
+    """Return whether the test's own probe failed while several faults kept nodes down at once.
 
-    That does not count if the probe blamed only other nodes, or passed again during this outage.
+    The failure does not count for the given fault if the probe blamed only other nodes, or passed
+    again during that fault.
     """
     others = {service for period in history.periods for service in period.services}
     is_shared = False
@@ -57,32 +58,35 @@ def has_shared_symptom(history: TrialHistory, outage: FaultPeriod) -> bool:
 
 
 def active_unnoticed(history: TrialHistory, periods: Iterable[FaultPeriod]) -> list[FaultPeriod]:
-    """Return the outages among these faults that are active and have no symptom of their own."""
+    """Return those faults that are keeping nodes down, and that no probe has noticed yet."""
     active = [period for period in periods if period.is_outage and period.ended is None]
     return [period for period in active if not symptoms_of(history, period)]
 
 
 def timed_outages(history: TrialHistory) -> list[FaultPeriod]:
-    """Return the outages that need a symptom: the plan's, and others that the trial has watched."""
+    """Return the faults that took nodes down and that a probe is required to notice.
+
+    Those are the trial's own, and any other of the test's faults during which probes ran.
+    """
     ended = [period for period in history.side_faults if period.ended is not None]
     watched = [period for period in ended if _looks_at(history, period) and not history.is_repair]
     return [period for period in (*history.faults, *watched) if period.is_outage]
 
 
 def unnoticed_outages(history: TrialHistory) -> list[str]:
-    """Return the services that were taken away without any probe noticing."""
+    """Return the services that a fault took down without any probe noticing."""
     outages = _without_own_symptom(history)
     return _services_of(outage for outage in outages if not has_shared_symptom(history, outage))
 
 
 def unconfirmed_returns(history: TrialHistory) -> list[str]:
-    """Return the services whose outage has only a symptom that it shares with others."""
+    """Return the services that were down with others, and that no failed probe singled out."""
     outages = _without_own_symptom(history)
     return _services_of(outage for outage in outages if has_shared_symptom(history, outage))
 
 
 def has_unattributed_problem(history: TrialHistory) -> bool:
-    """Return whether a probe failed during an unnoticed outage, possibly for another reason."""
+    """Return whether a probe failed while a node was down, but possibly for another reason."""
     for outage in _without_own_symptom(history):
         has_problem = any(probes.problems for probes in _looks_at(history, outage))
         if has_problem and not has_shared_symptom(history, outage):
@@ -91,9 +95,9 @@ def has_unattributed_problem(history: TrialHistory) -> bool:
 
 
 def has_only_workload_noticed(history: TrialHistory) -> bool:
-    """Return whether some fault has shown in nothing but the workload's operations on a store.
+    """Return whether some fault was noticed only by the workload's requests to a store.
 
-    An application is no such store: each round of probes writes through it.
+    Requests through an application do not count, since the regular probes write through it, too.
     """
     applications = (layout for layout in history.workloads if layout.is_application)
     visitors = {node for layout in applications for node in (*layout.readers, *layout.writers)}
@@ -129,7 +133,10 @@ def _looks_at(history: TrialHistory, period: FaultPeriod) -> list[ProbeRound]:
 
 
 def _other_causes(history: TrialHistory, outage: FaultPeriod, at: float) -> list[FaultPeriod]:
-    """Return the active toxics, and the outages of other nodes that were not known to be back."""
+    """Return the other faults that could explain why a probe failed while a node was down.
+
+    Those are the active faults on links, and outages of other nodes not known to be back.
+    """
     good = (one.began for one in history.probes if not one.problems and one.began <= at)
     worked_at = max(good, default=-math.inf)
     causes = []
@@ -143,7 +150,7 @@ def _other_causes(history: TrialHistory, outage: FaultPeriod, at: float) -> list
 
 
 def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) -> bool:
-    """Return whether every other possible cause of a problem is an outage that still lasts."""
+    """Return whether each other fault that could fail a probe is one that keeps a node down."""
     for other in _other_causes(history, outage, at):
         ended = math.inf if other.ended is None else other.ended
         # On a virtual clock, an earlier outage can end at the very time at which this one begins.
@@ -154,7 +161,7 @@ def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) ->
 
 
 def _names_any(result: ProbeResult, services: Collection[str]) -> bool:
-    """Return whether a probe's failures name any of these services.
+    """Return whether a probe's failures name any of the given services.
 
     A user's command names a node in its own words, so its output is searched.
     """
@@ -167,9 +174,9 @@ def _names_any(result: ProbeResult, services: Collection[str]) -> bool:
 
 
 def _mentions_any(result: ProbeResult, services: Iterable[str]) -> bool:
-    """Return whether the output of the test's own probe mentions any of these services.
+    """Return whether the output of the test's own probe mentions any of the given services.
 
-    Unlike `_names_any`, this also matches `WEB` and `shop-web-1`.
+    The match is loose: for the service `web`, it also accepts `WEB` and `shop-web-1`.
     """
     output = "\n".join(problem.output for problem in result.failures)
     names = [re.escape(short_name(service)) for service in services]

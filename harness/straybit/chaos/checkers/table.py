@@ -57,9 +57,9 @@ def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
 
 
 def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line if the recovery was late.
+    """Yield a line if a trial's recovery took longer than its budget.
 
-    A trial with a detection is not called late if only the machine may be to blame.
+    If a check detected the fault, a delay that a busy machine may explain is not reported.
     """
     if findings.recovery.at_most_s is None:
         return
@@ -163,7 +163,7 @@ def _describe_failed_services(findings: TrialFindings) -> str:
 
 
 def why_untimed(history: TrialHistory) -> str:
-    """Return why the probes say nothing about the recovery from an outage, or an empty string."""
+    """Return why a recovery cannot be timed if no probe noticed that a node was down, or ""."""
     names = ", ".join(unnoticed_outages(history))
     if not names:
         return ""
@@ -183,7 +183,7 @@ def why_untimed(history: TrialHistory) -> str:
 
 
 def why_unconfirmed(history: TrialHistory) -> str:
-    """Return why the probes cannot vouch for each node that was down, or an empty string."""
+    """Return why the probes cannot confirm that each node which was down is back, or ""."""
     names = ", ".join(unconfirmed_returns(history))
     if not names:
         return ""

@@ -19,7 +19,7 @@ from straybit.chaos.errors import Retry
 
 
 class Timing(Enum):
-    """How a recovery compares with its limit."""
+    """Whether a recovery met its time limit, missed it, or cannot be judged."""
 
     IN_TIME = auto()
     MISSED = auto()
@@ -31,10 +31,11 @@ class Timing(Enum):
 
 
 class RecoveryVerdict(msgspec.Struct, frozen=True):
-    """The timing of a recovery. `message` explains any timing but IN_TIME.
+    """The verdict on whether a recovery met its time limit.
 
-    For a missed limit, `failure` says so in one line, and `excuse` is any load that explains it.
-    `retry` says whether another attempt could give a verdict.
+    `message` explains any `timing` but IN_TIME. For a missed limit, `failure` says so in one line,
+    and `excuse` is any machine load that explains it. `retry` says whether another attempt could
+    give a verdict.
     """
 
     timing: Timing
@@ -45,7 +46,7 @@ class RecoveryVerdict(msgspec.Struct, frozen=True):
 
     @property
     def is_doubt(self) -> bool:
-        """Whether the recovery has no verdict, because of the load or of imprecise bounds."""
+        """Whether a recovery has no verdict, due to a busy machine or imprecise timing."""
         return self.timing in (Timing.EXCUSED, Timing.UNCLEAR)
 
 
@@ -56,7 +57,7 @@ def judge_recovery(
     final: RecoveryBounds | None = None,
     steady_s: float = 0.0,
 ) -> RecoveryVerdict:
-    """Compare the recoveries of a trial with a limit, which by default is its budget.
+    """Judge whether a trial's recoveries met a time limit, by default the trial's budget.
 
     Any recovery that is known to be late misses the limit. To meet it, all must be known to be
     in time, or only `final` if that is given.
@@ -107,7 +108,7 @@ def _missed(failure: str, bounds: RecoveryBounds, *, excuse: str) -> RecoveryVer
 
 
 def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
-    """Return the load that explains why the system has not recovered yet, or an empty string."""
+    """Describe the machine load that explains why the system has not recovered, or return ""."""
     bounds = findings.recovery
     history = findings.history
     has_exit = history.dead or keeps_exiting(history) or (history.halt and history.halt.exited)

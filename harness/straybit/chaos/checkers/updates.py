@@ -22,10 +22,10 @@ ON_PURPOSE = "the update may have dropped them on purpose, or encoded them anew"
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateLoss:
-    """A loss of the user's data in an update.
+    """A loss of the user's data in an update of the application.
 
-    In its sentence, `predicate` follows the dataset's name. With an `excuse`, the test has no
-    verdict.
+    `predicate` describes the loss in words that follow the dataset's name.
+    If there is an `excuse`, the test has no verdict.
     """
 
     dataset: Dataset
@@ -40,7 +40,7 @@ class UpdateLoss:
 
 
 def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
-    """Yield the losses in the databases of a check that the user has not accepted."""
+    """Yield the data that an application's update lost from databases, unless it is accepted."""
     if (update := check.update) is not None:
         for database in update.databases:
             rules = _Rules(database, update, check)
@@ -48,7 +48,7 @@ def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
 
 
 def list_accepted(check: OwnDataCheck) -> list[ColumnLoss]:
-    """Return the columns of a check whose losses the user has accepted."""
+    """Return the columns that lost values in an update, and whose loss the user has accepted."""
     if (update := check.update) is None:
         return []
     losses = (loss for database in update.databases for loss in database.losses)
@@ -103,7 +103,10 @@ class _Rules:
         return [loss]
 
     def judge_columns(self) -> Iterator[UpdateLoss]:
-        """Yield the losses of columns by table: first proven ones, then possibly intended ones."""
+        """Yield, for each table, the values that its columns lost in an application's update.
+
+        Proven losses come first, then those that the update may have intended.
+        """
         groups = defaultdict(list)
         for loss in self.database.losses:
             if not _is_accepted(loss, self.update, self.check.owner):
@@ -144,7 +147,10 @@ def _count_share(count: int, total: int) -> str:
 
 
 def _describe_columns(losses: Sequence[ColumnLoss]) -> str:
-    """Return a phrase such as `25 of the 50 values in its column body (cut short)`."""
+    """Describe the values that a table's columns lost in an application's update.
+
+    An example is `25 of the 50 values in its column body (cut short)`.
+    """
     phrases = []
     for loss in sorted(losses, key=lambda one: -one.count)[:MAX_NAMED_COLUMNS]:
         phrase = f"{_count_share(loss.count, loss.total)} in its column {loss.column}"

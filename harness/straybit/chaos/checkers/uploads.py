@@ -13,9 +13,9 @@ from straybit_faults.wire import Direction
 
 
 def unjudged_uploads(findings: TrialFindings) -> list[str]:
-    """Return the path of each changed upload that may have been stored without anyone seeing it.
+    """Return the paths of the corrupted S3 uploads that may have been stored unnoticed.
 
-    Reading it back decides. If nobody tried that, a rejection of this very upload is enough.
+    Reading an object back settles that. If nobody tried to, a rejection of that upload is enough.
     """
     if not findings.history.changes_uploads:
         return []
@@ -34,7 +34,7 @@ def unjudged_uploads(findings: TrialFindings) -> list[str]:
 
 
 def _found_absent(history: TrialHistory) -> set[str]:
-    """Return the paths that straybit has looked for after the fault, and that no server had."""
+    """Return the paths of the S3 objects that no server had when probed after the fault."""
     is_absent: dict[str, bool] = {}
     for read in history.log:
         if read.origin is Origin.PROBE and read.stage in READ_BACK_STAGES:
@@ -44,7 +44,7 @@ def _found_absent(history: TrialHistory) -> set[str]:
 
 
 def describe_unjudged(findings: TrialFindings) -> str:
-    """Return why the detections of a finished trial do not cover all its uploads, or ""."""
+    """Return why a trial cannot tell whether a corrupted S3 upload was stored, or ""."""
     if findings.history.ended is None or findings.is_harm_proven or findings.stays_broken:
         return ""
     paths = unjudged_uploads(findings)

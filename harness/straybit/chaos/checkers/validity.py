@@ -26,7 +26,7 @@ def why_invalid(findings: TrialFindings) -> str:
 
 
 def _reasons(findings: TrialFindings) -> Iterator[str]:
-    """Yield each reason why a trial may be invalid, most important first; "" for none."""
+    """Yield each reason why a trial proves nothing, most important first; some may be ""."""
     history = findings.history
     yield "; ".join(host_problems(history))
     if history.unsteady:
@@ -64,7 +64,10 @@ def _doubts_about_data(findings: TrialFindings) -> Iterator[str]:
 
 
 def describe_missing_logs(user: str, nodes: Collection[str]) -> str:
-    """Return a message that `user` needs missing logs, and how to get them."""
+    """Return a message that Docker keeps no log of some nodes, and how to turn it on.
+
+    `user` names the feature that needs those logs.
+    """
     return (
         f"{user} needs the log of {', '.join(nodes)}, which the engine does not keep. "
         "Set `logging: {driver: local}` there"
@@ -89,7 +92,7 @@ def _doubt_about_refusal(findings: TrialFindings) -> str:
 
 
 def host_problems(history: TrialHistory) -> list[str]:
-    """Describe each problem of the machine that affected a service or the evidence."""
+    """Describe each problem of the test machine that affected a service or a trial's evidence."""
     exits = [exit for exit in history.exits if exit.host]
     if history.is_repair:  # a test may restart services with its own tools
         exits = [exit for exit in exits if not exit.was_signalled]
@@ -143,12 +146,12 @@ def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
 
 
 def describe_inherited(answer: Answer) -> str:
-    """Describe an answer whose damage an earlier trial had already found."""
+    """Describe damaged data in a client's reply, noting that an earlier trial saw it, too."""
     return f"{answer.request} {describe_damage(answer)}, as it did after an earlier trial"
 
 
 def blame_host(findings: TrialFindings) -> str:
-    """Return how the machine may have hidden or caused the result, or an empty string.
+    """Return how the test machine may have hidden or caused a trial's result, or "".
 
     A crash and wrong data count, however busy the machine was.
     """
@@ -173,7 +176,7 @@ def blame_host(findings: TrialFindings) -> str:
 
 
 def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collection[Outcome]) -> str:
-    """Return the machine load that may explain why the outcome was not as expected, or ""."""
+    """Describe the machine load that may explain a trial's unexpected outcome, or return ""."""
     if outcome is Outcome.DEGRADED and findings.clients.lost:
         return findings.history.load.excuse or findings.history.load.crowding
     if Outcome.DEGRADED in {outcome, *expected}:
@@ -182,7 +185,7 @@ def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collecti
 
 
 def choose_retry(findings: TrialFindings) -> Retry:
-    """Return whether an invalid trial may be tried again."""
+    """Return whether to repeat a trial without a verdict, and whether to slow it down."""
     history = findings.history
     if findings.crashed or history.limits_reached or history.why_not_outrun:
         return Retry.NEVER
@@ -197,7 +200,7 @@ def choose_retry(findings: TrialFindings) -> Retry:
 
 
 def _is_aim_wrong(findings: TrialFindings) -> bool:
-    """Return whether no flip found its message, although the system served its traffic."""
+    """Return whether no message matched any of the trial's flips, although requests succeeded."""
     delivery = findings.delivery
     if delivery.receipts or not delivery.missed or findings.history.unsteady:
         return False

@@ -29,18 +29,18 @@ DATA_CHECKERS: tuple[type[DataFindings], ...] = (
 
 
 def check_data(history: TrialHistory) -> list[DataFindings]:
-    """Return the findings of each workload that ran, and those about the user's own data."""
+    """Return the checkers' results for each workload of a trial, and for the user's own data."""
     findings = (checker(history) for checker in DATA_CHECKERS)
     return [data for data in findings if data.has_checked]
 
 
 def check_workloads(history: TrialHistory) -> list[DataFindings]:
-    """Return the findings about the stores on which a workload ran."""
+    """Return the checkers' results for the stores on which a trial ran a workload."""
     return [data for data in check_data(history) if data.layouts]
 
 
 def describe_data(history: TrialHistory) -> str:
-    """Summarize what was checked, as in `212 acknowledged writes are intact`."""
+    """Summarize a trial's data checks, as in `212 acknowledged writes are intact`."""
     if not (workloads := check_data(history)):
         return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
     problems: list[str] = []
@@ -60,7 +60,10 @@ def record_data(
     counted: set[int] | None = None,
     outcome: Outcome | None = None,
 ) -> DataCheck:
-    """Return what the workloads did, for reports. `ReportContext` describes the arguments."""
+    """Return the record of a trial's workloads and data checks that reports show.
+
+    The class `ReportContext` documents the arguments.
+    """
     context = ReportContext(
         zero=zero, outcome=outcome, counted=set() if counted is None else counted
     )
@@ -86,14 +89,15 @@ def _harmed_nodes(workloads: Iterable[DataFindings]) -> Iterator[str]:
 
 
 def workload_for(promise: Promise) -> str | None:
-    """Return the name of the workload that a promise needs; None if the usual one is enough."""
+    """Return the name of the workload needed to test a promise; None if the default one can."""
     return next(checker.workload for checker in DATA_CHECKERS if promise in checker.promises)
 
 
 def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
-    """Return the findings that can tell whether a promise was kept. Raises UnsupportedError.
+    """Return the results of those checkers that can tell whether a store kept a promise.
 
-    A workload that the test has asked for takes the place of the usual ones.
+    A workload that the test has asked for takes the place of the default ones.
+    Raises UnsupportedError if no checker can tell.
     """
     judges = [data for data in check_workloads(history) if promise in data.promises]
     if not judges:
@@ -103,10 +107,11 @@ def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
 
 
 def require_promise(promise: Promise, history: TrialHistory) -> dict[str, str]:
-    """Raise TrialFailed if a promise was broken, and InvalidTrial if that is not known.
+    """Raise TrialFailed if a store broke a promise, and InvalidTrial if that is not known.
 
-    Raises UnsupportedError if no store can show it. If only some can, return what was not checked,
-    with the reason. The caller must report that.
+    Raises UnsupportedError if the promise cannot be checked on any store.
+    If it can be checked on only some, return the others, each with the reason.
+    The caller must report those.
     """
     judges = judges_of(promise, history)
     capable = [data for data in judges if len(data.stores_without(promise)) < len(data.layouts)]

@@ -20,7 +20,10 @@ _RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
 def draw_lanes(
     stores: Iterable[tuple[StoreLog, LedgerFindings]], *, start: float, zero: float
 ) -> tuple[WriteLane, ...]:
-    """Return the lanes of a trial that began at `start`, with times that count from `zero`."""
+    """Return a timeline of a trial's writes through each node, for the chart in a report.
+
+    The trial began at `start`. The times in the result count from `zero`.
+    """
     by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
     for store, ledger in stores:
         lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_ok}
@@ -35,7 +38,10 @@ def draw_lanes(
 
 
 def draw_topic(topic: TopicFindings, *, zero: float) -> Iterator[WriteLane]:
-    """Yield a lane for the sends through each node, and one for the deliveries to all consumers."""
+    """Yield the timelines of a topic's messages for the chart in a report.
+
+    There is one for the sends through each node, and one for the deliveries to all consumers.
+    """
     own = (send.began for send in topic.sends if send.invoked > topic.layout.first_event)
     began = min(own, default=zero)
     by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
@@ -73,7 +79,10 @@ def _make_lane(
 
 
 def _find_runs(writes: Sequence[tuple[float, WriteFate]]) -> tuple[WriteRun, ...]:
-    """Merge writes into runs of time slots, each with the worst fate of its writes."""
+    """Merge a node's writes into the bars of a timeline in a report.
+
+    Each time slot shows the worst result among its writes. Equal neighbouring slots form one bar.
+    """
     times = [at_s for at_s, _ in writes]
     slot_s = max(MIN_SLOT_S, (max(times) - min(times)) / MAX_SLOTS)
     worst: dict[int, WriteFate] = {}

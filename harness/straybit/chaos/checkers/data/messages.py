@@ -30,7 +30,7 @@ _CHECKS = {
 
 
 class MessageFindings(DataFindings):
-    """The findings on lost, changed and undelivered messages in each broker."""
+    """The checker's results on lost, changed and undelivered messages in each broker."""
 
     checker = "messages"
     needs = "a broker in `stores`, or clients with `send` and `receive`"
@@ -103,7 +103,10 @@ class MessageFindings(DataFindings):
         return next(iter(self._lines(wording.describe_bypassed)), "")
 
     def _must_serve(self, topic: TopicFindings) -> bool:
-        """Return whether a broker was audited, and has a node that bit rot does not keep down."""
+        """Return whether a broker can be required to take new messages after the fault.
+
+        It can if its messages were read back, and bit rot does not keep all its nodes down.
+        """
         down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
         return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)
 
@@ -127,9 +130,10 @@ class MessageFindings(DataFindings):
 
     @override
     def describe_unseen_returns(self) -> Iterable[str]:
-        """Describe the nodes that cannot be read again, unless any is away or has bit rot.
+        """Describe the broker's nodes that could no longer be read after the fault.
 
-        A node may refuse to read a damaged file.
+        Return nothing if the test left a node down, or applied bit rot: a node may refuse to read a
+        damaged file.
         """
         return () if self.history.away or self.history.rot else sentences(self.find_unreadable())
 
@@ -193,7 +197,10 @@ class MessageFindings(DataFindings):
 
     @override
     def stores_without(self, promise: Promise) -> list[str]:
-        """Return the queues, which have no offsets and so cannot show a violation."""
+        """Return the brokers on which message order and duplicates cannot be checked.
+
+        Those are the queues, since their messages have no offsets.
+        """
         return [layout.name for layout in self.layouts if layout.is_queue]
 
     @override

@@ -33,7 +33,7 @@ _CHECKS = {
 
 
 class HotKeyFindings(DataFindings):
-    """The findings on the hot keys that the mixed workload overwrites and deletes."""
+    """The checker's results on the hot keys that the mixed workload overwrites and deletes."""
 
     checker = "hot-keys"
     workload = "mixed"

@@ -41,7 +41,7 @@ from straybit.journal.data_checks import DataCheck
 
 
 class WriteOnceFindings(DataFindings):
-    """The findings on the keys that the usual workload writes once."""
+    """The checker's results on the default workload, which writes each key only once."""
 
     checker = "ledger"
     promises = (Promise.FRESH_READS, Promise.NO_DUPLICATES)
@@ -57,7 +57,7 @@ class WriteOnceFindings(DataFindings):
 
     @cached_property
     def ledgers(self) -> list[LedgerFindings]:
-        """The ledger of each store."""
+        """For each store, which acknowledged writes are intact, lost or changed."""
         return list(map(check_ledger, self._logs))
 
     # -- harm --------------------------------------------------------------------------------------
@@ -69,7 +69,7 @@ class WriteOnceFindings(DataFindings):
 
     @property
     def harm_through_application(self) -> list[str]:
-        """A line for each kind of harm to the writes through the application."""
+        """A line for each kind of harm to the data written through the user's application."""
         stores = zip(self.layouts, self.ledgers, strict=True)
         return self._describe_problems(one for layout, one in stores if layout.is_application)
 
@@ -132,10 +132,11 @@ class WriteOnceFindings(DataFindings):
 
     @override
     def describe_unseen_returns(self) -> Iterator[str]:
-        """Describe the nodes that cannot be read again, and so may have lost everything.
+        """Describe the nodes that cannot be read after the fault, and so may have lost all data.
 
-        Other probes can vouch for a node that may have a reason: a damaged file, or a new role
-        in a store where some nodes refused reads before the fault, too.
+        A node is left out if other probes show that it is back, and it may have a reason to refuse:
+        a damaged file, or a new role in a store where some nodes refused reads before the fault,
+        too.
         """
         history = self.history
         for log in () if history.away else self._logs:
@@ -247,9 +248,10 @@ class WriteOnceFindings(DataFindings):
 
     @override
     def stores_without(self, promise: Promise) -> list[str]:
-        """Return the stores whose reads cannot show duplicates, if that is the promise.
+        """Return the stores on which the promise of no duplicates cannot be checked.
 
-        A read by key has one answer, however often the write was applied.
+        Those are read only by key, which gives one answer however often the write was applied.
+        For any other promise, return an empty list.
         """
         if promise is not Promise.NO_DUPLICATES:
             return []

@@ -13,7 +13,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
-    """Count the compared items by their noun, such as `row` or `file`."""
+    """Count the items of the user's data that were compared, by kind, such as `row` or `file`."""
     counts = Counter[str]()
     for check in checks:
         counts[check.item] += sum(change.compared for change in check.changes)
@@ -24,7 +24,10 @@ def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
 
 
 def count_unread_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
-    """Count the items that are only known to be all there, like the messages in a queue."""
+    """Count, by kind, the user's items whose number was checked, but not their content.
+
+    An example is the messages in a queue. Only datasets that lack no item are included.
+    """
     counts = Counter[str]()
     for check in checks:
         for change in check.changes:
@@ -35,7 +38,7 @@ def count_unread_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
 
 
 def find_possible_losses(history: TrialHistory) -> tuple[str, ...]:
-    """Return the stores and services that lack data, although that is no proven harm."""
+    """Return the stores and services that may have lost user data, without proof of harm."""
     owners = (check.owner for check in history.own_data if _may_have_lost(check, history))
     return tuple(dict.fromkeys(owners))
 

@@ -11,7 +11,10 @@ from straybit.chaos.history.own_data import FileCheck, OwnDataCheck
 
 
 def count_not_found(checks: Sequence[OwnDataCheck]) -> int:
-    """Count the values and files that are nowhere after an update, even if that is accepted."""
+    """Count the user's values and files that cannot be found after an application's update.
+
+    Losses that the user has accepted count, too.
+    """
     databases = (one for check in checks if check.update for one in check.update.databases)
     files = (check.files for check in checks if check.update and check.files)
     folders = (folder for one in files for folder in one.folders if not folder.disposable)
@@ -19,7 +22,10 @@ def count_not_found(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def summarize_update(checks: Sequence[OwnDataCheck]) -> str:
-    """Summarize an update, as in `906 values and 12 files are kept; 30 moved`; or ""."""
+    """Summarize what an application's update did to the user's data, or return "".
+
+    An example is `906 values and 12 files are kept; 30 moved`.
+    """
     databases = [one for check in checks if check.update for one in check.update.databases]
     files = [check.files for check in checks if check.update and check.files]
     counts = {
@@ -41,9 +47,9 @@ def _count_disposable(files: FileCheck) -> int:
 
 
 def describe_values(check: OwnDataCheck) -> str:
-    """Describe how many values were compared.
+    """Describe how many of the user's values were compared across an application's update.
 
-    For a check of anything else, return an empty string.
+    Return an empty string if the given result is about files, or not about an update.
     """
     if check.update is None or check.files is not None:
         return ""

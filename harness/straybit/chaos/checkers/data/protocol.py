@@ -21,7 +21,7 @@ EXPIRED = "they had expired, according to `keeps_data_for`"
 
 
 class Promise(StrEnum):
-    """A guarantee that only some stores give, named by the method that expects it."""
+    """A guarantee that only some stores give. Its value names the method that asserts it."""
 
     FRESH_READS = "expect_fresh_reads"
     FRESH_LISTINGS = "expect_fresh_listings"
@@ -37,14 +37,14 @@ class Promise(StrEnum):
 
     @property
     def call(self) -> str:
-        """The method call that expects this promise, as source code."""
+        """The source code of the method call with which a test asserts this promise."""
         return self.value if self in ISOLATION_LEVELS else f"{self}()"
 
     @classmethod
     def of_level(cls, level: str | None) -> Promise:
-        """Return the promise of an isolation level, or of the level in force.
+        """Return the promise that transactions keep an isolation level; None means the current.
 
-        Raises UnknownCheckError.
+        Raises UnknownCheckError for an unknown level.
         """
         if level is None:
             return cls.ISOLATION
@@ -59,7 +59,7 @@ ISOLATION_LEVELS = {Promise(f'expect_isolation("{name}")'): name for name in STA
 
 
 class Risk(StrEnum):
-    """A kind of harm, by the name with which a test accepts it."""
+    """A kind of harm, such as `lost writes`. A test accepts the risk of it by that name."""
 
     LOST_WRITES = "lost writes"
     LOST_OLD_DATA = "lost old data"
@@ -74,7 +74,7 @@ class Risk(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class ReportContext:
-    """What the record of a trial's data depends on, apart from its history."""
+    """What is needed, besides a trial's history, to report on the trial's data checks."""
 
     zero: float
     """The time from which the times in the record count."""
@@ -85,7 +85,7 @@ class ReportContext:
 
 
 class DataFindings(ABC):
-    """The base class of the findings on one workload's data, in each store that had it."""
+    """The base class of checkers that judge one workload's data in each store that had it."""
 
     checker: ClassVar[str]
     """The checker's name, as it appears in a record's `decided_by`."""
@@ -101,11 +101,11 @@ class DataFindings(ABC):
     @property
     @abstractmethod
     def layouts(self) -> Sequence[StoreLayout]:
-        """The stores on which the workload ran."""
+        """The records of how the checked workload used each store on which it ran."""
 
     @property
     def has_checked(self) -> bool:
-        """Whether the history has any data for this checker."""
+        """Whether the trial's history has any data for this checker to judge."""
         return bool(self.layouts)
 
     @property
@@ -122,30 +122,33 @@ class DataFindings(ABC):
         return [risk for _, risk in self.find_risks_by_store()]
 
     def summarize(self, risk: Risk) -> str:
-        """Return a clause that summarizes one kind of harm, if the usual one would mislead."""
+        """Return a clause for reports that summarizes one kind of harm to a workload's data.
+
+        Return an empty string unless the default wording would mislead.
+        """
         return ""
 
     def wrong_nodes(self) -> Iterable[str]:
-        """Return the nodes on which harm has shown, as far as they are known."""
+        """Return the nodes on which the workload's data was harmed, as far as they are known."""
         return ()
 
     def count_copies(self) -> int:
-        """Return the largest number of nodes through which the same data was compared."""
+        """Return the largest number of nodes on which the same workload data was compared."""
         return 0
 
     @property
     def doubt(self) -> str:
-        """Why the absence of harm proves nothing, or an empty string."""
+        """Why finding no harm to the workload's data proves nothing, or an empty string."""
         return ""
 
     @property
     @abstractmethod
     def unread(self) -> Sequence[Problem]:
-        """The data that no node could show."""
+        """Problems that describe the workload's data which no node could return."""
 
     @property
     def late(self) -> Sequence[str]:
-        """A line for the work that is neither lost nor finished."""
+        """Lines about the writes that an application has neither lost nor finished yet."""
         return ()
 
     @abstractmethod
@@ -153,16 +156,19 @@ class DataFindings(ABC):
         """Return a problem for each node that could be read before the fault, but not after."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
-        """Describe the unreadable nodes whose return no other probe can confirm."""
+        """Describe the nodes that cannot be read, and that no other probe shows to be back."""
         return ()
 
     def describe_stalls(self) -> Iterable[str]:
-        """Describe the failures that a node's refusal of a damaged file does not excuse."""
+        """Describe how the workload stalled while a node refused a file with bit rot.
+
+        The node may refuse the file, but that does not excuse these failures.
+        """
         return ()
 
     @abstractmethod
     def read_times(self) -> Iterable[float]:
-        """Return the times at which the workload's reads began, including the audit's last."""
+        """Return the start times of the workload's reads, including the final read-back."""
 
     @abstractmethod
     def describe_escapes(self) -> Iterable[str]:
@@ -170,24 +176,24 @@ class DataFindings(ABC):
 
     @abstractmethod
     def describe(self) -> tuple[Sequence[str], Sequence[str]]:
-        """Return lines about the problems, and about what was checked."""
+        """Return two lists of lines on a workload's data: its problems, and what was checked."""
 
     @abstractmethod
     def find_gaps(self) -> Mapping[str, str]:
-        """Return what was not checked, each with its reason."""
+        """Return the parts of a workload's data that were not checked, each with the reason."""
 
     def stores_without(self, promise: Promise) -> Sequence[str]:
-        """Return the stores that `require` skips, as their reads could not show a violation."""
+        """Return the stores whose reads cannot show that a promise was broken, to skip them."""
         return ()
 
     @abstractmethod
     def require(self, promise: Promise) -> None:
-        """Raise TrialFailed if a promise was broken, and InvalidTrial if that is unknown."""
+        """Raise TrialFailed if a store broke a promise, and InvalidTrial if that is unknown."""
 
     def needs_longer_fault(self) -> bool:
-        """Return whether holding the active faults longer would give the promises a verdict."""
+        """Return whether the faults must last longer for a verdict on the store's promises."""
         return False
 
     @abstractmethod
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """Return the report's record of the data, with this workload's fields filled in."""
+        """Return a report's record of a trial's data, with this workload's results added."""

@@ -36,13 +36,13 @@ _ADD_DATA = "let the test add some data before the trial, with cluster.exec(SERV
 
 
 class RestoreFindings(DataFindings):
-    """What each restore has brought back."""
+    """The checker's results on what data came back when a trial restored a backup."""
 
     checker = "restore"
 
     @cached_property
     def restores(self) -> list[Restore]:
-        """The restore of each store that had one."""
+        """The analysis of the restored writes for each store that was restored from a backup."""
         return find_restores(self.history)
 
     @property
@@ -53,14 +53,15 @@ class RestoreFindings(DataFindings):
     @property
     @override
     def has_checked(self) -> bool:
-        """Whether the trial restored anything, even an application without a workload."""
+        """Whether the trial restored any backup, even of an application without a workload."""
         return self.history.has_restore
 
     @property
     def _of_stores(self) -> list[Restore]:
-        """The restores of stores, without those of writes through an application.
+        """The analyses of restored backups for stores that straybit wrote to directly.
 
-        The ledger requires the latter, whatever else is back.
+        Writes through an application are left out.
+        The checker of acknowledged writes requires those, whatever else was restored.
         """
         return [one for one in self.restores if not one.log.layout.is_application]
 
@@ -120,7 +121,7 @@ class RestoreFindings(DataFindings):
 
     @property
     def _has_brought_own_data(self) -> bool:
-        """Whether the restore brought back any item that the new servers didn't create anyway."""
+        """Whether restoring a backup brought back user data that new servers would not have."""
         changes = (change for check in self.history.own_data for change in check.changes)
         restored = (one for one in changes if one.was_restored or not one.was_seeded)
         return any(change.kept for change in restored)
@@ -239,7 +240,7 @@ class RestoreFindings(DataFindings):
 
     @override
     def require(self, promise: Promise) -> None:
-        """Do nothing, since there are no promises about a restore."""
+        """Do nothing, since stores make no promises that a test of a backup could assert."""
 
 
 def _describe_holes(restore: Restore) -> str:

@@ -54,7 +54,7 @@ class _Checked(NamedTuple):
 
 
 class TransactionFindings(DataFindings):
-    """The findings on whether transactions kept the promises of their isolation level."""
+    """The checker's results on whether transactions kept to their isolation level."""
 
     checker = "transactions"
     workload = "transactions"
@@ -68,9 +68,10 @@ class TransactionFindings(DataFindings):
 
     @property
     def _stores(self) -> list[_Checked]:
-        """The checked transactions of each store.
+        """The result of checking the transactions of each store for isolation anomalies.
 
-        Each fetch gives the history a new log, so the cache is safe even during a trial.
+        The result is cached. That is safe even during a trial, since the history gets a new log
+        object whenever its requests are fetched.
         """
         history = self.history
         return _check_stores(FinishedLog(history.ended or 0.0, history.log, self.layouts))
@@ -80,7 +81,7 @@ class TransactionFindings(DataFindings):
     @property
     @override
     def harm(self) -> list[str]:
-        """A description of each store's forbidden anomalies, with the worst case in full."""
+        """For each store, the anomalies that its isolation level forbids, the worst in detail."""
         lines = []
         for store in self._stores:
             if store.forbidden:
@@ -123,9 +124,9 @@ class TransactionFindings(DataFindings):
     @property
     @override
     def doubt(self) -> str:
-        """Why isolation could not be judged, or an empty string.
+        """Why a trial's transaction isolation could not be judged, or an empty string.
 
-        A storm has no such doubt: its rounds may be short, and have other things to check.
+        It is always empty in a storm, whose rounds may be short and have other things to check.
         """
         alone = (store for store in self._stores if not store.layout.is_in_storm)
         return next(filter(None, map(self._describe_doubt, alone)), "")
@@ -147,7 +148,7 @@ class TransactionFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return nothing, since the usual workload reports a node that cannot be read."""
+        """Return no problems, since the default workload already reports unreadable nodes."""
         return []
 
     @override
@@ -223,9 +224,9 @@ class TransactionFindings(DataFindings):
 
     @override
     def needs_longer_fault(self) -> bool:
-        """Return whether there were too few conflicts so far to judge isolation.
+        """Return whether too few transactions have conflicted so far to judge isolation.
 
-        That is never so with an outage, which may keep the store from committing anything.
+        Return False if a fault takes a node down, since the store may then be unable to commit.
         """
         if any(period.is_outage for period in self.history.periods):
             return False

@@ -29,7 +29,10 @@ MAX_FAULTS = 3
 
 
 def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: float) -> HotKeyCheck:
-    """Return what the mixed workload found. `outcome` is None if the trial was not judged."""
+    """Return the report's record of a trial's mixed workload: counts, verdicts and examples.
+
+    `outcome` is None if the trial was not judged.
+    """
     stores = [check_keys(store) for store in hot_key_logs(history)]
     promises = [_withhold(promise, outcome) for promise in check_promises(history)]
     return HotKeyCheck(
@@ -51,9 +54,9 @@ def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: floa
 
 
 def _withhold(promise: PromiseFindings, outcome: Outcome | None) -> PromiseFindings:
-    """Withdraw a promise's verdict if the trial does not support it.
+    """Return the verdict on a store's promise, or "unchecked" if the trial has no verdict.
 
-    A violation needs no valid fault.
+    A broken promise stays broken in an invalid trial, since a violation needs no valid fault.
     """
     if outcome is None:
         reason = "the trial ended before it was judged"
@@ -67,7 +70,10 @@ def _withhold(promise: PromiseFindings, outcome: Outcome | None) -> PromiseFindi
 def _examples(
     history: TrialHistory, stores: Sequence[KeyFindings], promises: Sequence[PromiseFindings]
 ) -> Iterator[KeyViolation]:
-    """Yield each violation that a verdict quotes, once, and harm first."""
+    """Yield, for a report, each example of contradictory operations on a hot key, once.
+
+    These are the examples that the verdicts quote. Those of harm come before broken promises.
+    """
 
     def identity_of(violation: Violation) -> tuple[str, str]:
         return violation.key, violation.sentence(history.start)

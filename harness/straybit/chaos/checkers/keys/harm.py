@@ -37,7 +37,7 @@ MIN_READS_IN_ALL = 9
 
 
 class Harm(StrEnum):
-    """What can happen to a key, worst first."""
+    """The kinds of harm that a key of the mixed workload can suffer, worst first."""
 
     INVENTED = "had a value that nobody wrote"
     LOST = "lost an acknowledged write"
@@ -47,7 +47,7 @@ class Harm(StrEnum):
 
 @dataclass
 class KeyFindings:
-    """The findings about one store's hot keys, from the audit so far."""
+    """Which hot keys of one store are intact, harmed or unread, from the final reads so far."""
 
     store: HotKeyLog
     harm: dict[Harm, list[Violation]] = field(default_factory=dict)
@@ -66,16 +66,16 @@ class KeyFindings:
     """Whether some key needs time to settle, so that more reads alone would not help."""
 
     def lagging(self, since: float) -> list[str]:
-        """Return the nodes whose last answer lacks a write from before some time."""
+        """Return the nodes whose last read of a hot key missed a write from before `since`."""
         pairs = (stale.operations[:2] for stale in self.stale)
         return sorted({read.node for read, missed in pairs if missed.ended < since})
 
     def examples(self) -> dict[Harm, Violation]:
-        """Return the shortest violation of each kind, worst first."""
+        """Return the shortest example of each kind of harm to the hot keys, worst first."""
         return {harm: shortest(self.harm[harm]) for harm in Harm if harm in self.harm}
 
     def describe_harm(self, zero: float) -> list[str]:
-        """Return a line for each kind of harm, with times that count from `zero`."""
+        """Return a line for each kind of harm to hot keys, with times counted from `zero`."""
         return [
             f"{len(self.harm[harm]):,} of {len(self.store.keys):,} hot keys {harm}: "
             f"{example.sentence(zero)} (key {example.key}){self._describe_late_reads(example.key)}"
@@ -83,9 +83,10 @@ class KeyFindings:
         ]
 
     def _describe_late_reads(self, key: str) -> str:
-        """Return a clause on how many late reads of a key were wrong, if only some were.
+        """Return a clause that counts a key's wrong reads after the time to catch up was over.
 
-        One example would suggest that a write is gone, even if only some copies lack it.
+        Return "" unless only some of those reads were wrong. In that case, a single example would
+        suggest that a write is gone, although only some replicas lack it.
         """
         log = self.store.keys[key]
         overdue_from = self.store.layout.overdue_from or math.inf
@@ -97,7 +98,7 @@ class KeyFindings:
         return f"; {len(wrong)} of its last {len(late)} reads were wrong, through {nodes}"
 
     def describe_unread(self) -> str:
-        """Return a line about the keys that could not be read."""
+        """Return a line about the hot keys that could not be read after the recovery."""
         error = next(iter(self.errors.values()), "the answers kept changing")
         return (
             f"{len(self.unread):,} of {len(self.store.keys):,} hot keys could not be read "
@@ -105,7 +106,7 @@ class KeyFindings:
         )
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a line for each part that was not checked."""
+        """Yield a line for each hot key, node or kind of operation that was not checked."""
         layout = self.store.layout
         for node, error in () if self.unread else self.errors.items():
             yield f"some hot keys were not read through {node}: {error}"
@@ -135,12 +136,12 @@ def describe_intact(stores: Sequence[KeyFindings]) -> str:
 
 
 def reads_in_a_row(layout: StoreLayout) -> int:
-    """Return how often each pass of the audit reads a key through each node."""
+    """Return how many times in a row the final check reads a hot key through each node."""
     return max(MIN_READS, layout.server_count, math.ceil(MIN_READS_IN_ALL / len(layout.readers)))
 
 
 def check_keys(store: HotKeyLog) -> KeyFindings:
-    """Judge each key of a store, in linear time."""
+    """Check each hot key of a store for lost, invented or unstable values, in linear time."""
     findings = KeyFindings(store)
     for log in store.keys.values():
         if invented := next((read for read in log.gets if not log.was_written(read)), None):
@@ -151,7 +152,7 @@ def check_keys(store: HotKeyLog) -> KeyFindings:
 
 
 class _KeyAudit:
-    """The reads of one key after its last write."""
+    """Judges one hot key by what each node returned for it after its last write."""
 
     def __init__(self, log: KeyLog, layout: StoreLayout) -> None:
         self._log = log
@@ -216,7 +217,10 @@ class _KeyAudit:
         return None
 
     def _find_return(self) -> tuple[Operation, ...]:
-        """Return three late reads that show a value going and coming back, if there are any."""
+        """Return three reads that show a key's value disappearing and coming back, if any do.
+
+        Only the reads after the nodes' time to catch up count.
+        """
         may_vanish_again = any(
             isinstance(write.request, Delete) and write.status is Status.UNKNOWN
             for write in self._log.writes

@@ -54,16 +54,20 @@ class _Write(NamedTuple):
 
 
 class _Check(NamedTuple):
-    """A condition that the key has this value, or with `is_equal=False` any other."""
+    """What a read or a failed conditional write implies about a key's value at that time.
+
+    The key had this `value`, or any other one if `is_equal` is false.
+    """
 
     value: _Value
     is_equal: bool
 
 
 class _World(NamedTuple):
-    """One possible state of a key during the search.
+    """One possible state of a key during the search for a linearizable order.
 
-    `done` and `used` are sets of bits, for the running operations and the spare writes.
+    `done` and `used` are bit sets of what has taken effect: `done` for the running operations, and
+    `used` for the writes that got no answer.
     """
 
     value: _Value
@@ -72,9 +76,9 @@ class _World(NamedTuple):
 
 
 def find_impasse(operations: Sequence[Operation]) -> Operation | None:
-    """Return the first operation that no linear order explains, or None if an order exists.
+    """Return the first operation on a key that breaks linearizability, or None if none does.
 
-    The operations are the writes and Gets of one key. Raises SearchLimitError.
+    The operations are the writes and reads of one key. Raises SearchLimitError.
     """
     effects = _effects_of(operations)
     events = []
@@ -98,7 +102,10 @@ def find_impasse(operations: Sequence[Operation]) -> Operation | None:
 
 
 def _effects_of(operations: Sequence[Operation]) -> dict[int, _Write | _Check]:
-    """Return the effect of each operation by its position, omitting irrelevant ones."""
+    """Return what each operation writes to a key or requires of its value, by list index.
+
+    Operations that cannot affect linearizability, such as failed reads, are left out.
+    """
     seen = {None, *(operation.result for operation in operations)}
     seen.update(one.request.expected for one in operations if isinstance(one.request, PutIf))
     effects: dict[int, _Write | _Check] = {}
@@ -132,7 +139,7 @@ class _Search:
         self._spare_count += 1
 
     def begin(self, effect: _Write | _Check, *, ends: int) -> int:
-        """Start tracking an operation, and return the bit that stands for it until it ends."""
+        """Add a starting operation to the linearizability search, and return its bit mask."""
         bit = _lowest_bit(~self._running)
         self._running |= bit
         if isinstance(effect, _Write):
@@ -142,9 +149,9 @@ class _Search:
         return bit
 
     def end(self, bit: int) -> bool:
-        """Drop the search states in which an ending operation has not taken effect.
+        """End an operation in the linearizability search, and return whether an order remains.
 
-        Return whether any are left.
+        The search drops each candidate state in which that operation has not taken effect.
         """
         least_used: dict[tuple[_Value, int], list[int]] = {}
         queue = deque(self._worlds)

@@ -33,7 +33,10 @@ class KeyLog:
         self._expires_at = expires_at
 
     def add(self, operation: Operation) -> None:
-        """Add an operation. Operations must be added in the order in which they began."""
+        """Add a read or a write to the log of one hot key.
+
+        Operations must be added in the order in which they began.
+        """
         request = operation.request
         if not isinstance(request, Get | List):
             self.writes.append(operation)
@@ -45,7 +48,7 @@ class KeyLog:
             self.listings.append(operation)
 
     def value_seen(self, operation: Operation) -> str | None:
-        """Return what a read, a listing or a successful PutIf has found in this key."""
+        """Return the value of this key that a read, a listing or a compare-and-set has seen."""
         if isinstance(operation.request, PutIf):
             return operation.request.expected
         return operation.result if operation.listed is None else operation.listed.get(self.key)
@@ -55,7 +58,7 @@ class KeyLog:
         return self._allows(read, began=read.invoked)
 
     def was_written(self, read: Operation) -> bool:
-        """Return whether a read has found nothing, or a value that the key may once have had."""
+        """Return whether a read of a key found nothing, or a value that it may once have had."""
         return self._allows(read, began=0)
 
     def _allows(self, read: Operation, *, began: int) -> bool:
@@ -68,9 +71,9 @@ class KeyLog:
 
 
 class HotKeyLog:
-    """The operations on each hot key of one store.
+    """The mixed workload's operations on one store, grouped by hot key.
 
-    A listing is one read of each key, and not a snapshot.
+    A listing of keys counts as one read of each key, and not as a snapshot.
     """
 
     def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:

@@ -42,7 +42,7 @@ _LISTINGS: _Reads = attrgetter("listings")
 
 @dataclass(frozen=True)
 class PromiseFindings:
-    """The verdict on one promise.
+    """The verdict on whether a store kept one promise, such as fresh reads.
 
     `reason` continues the verdict's sentence, as `in 212 reads` does after `held`.
     """
@@ -59,7 +59,7 @@ class PromiseFindings:
 
 
 def check_promises(history: TrialHistory) -> list[PromiseFindings]:
-    """Return the verdict on each promise, if the trial had the mixed workload."""
+    """Return the verdicts on fresh reads, fresh listings and linearizability, if tested."""
     checks = (check_fresh_reads, check_fresh_listings, check_linearizability)
     return [check(history) for check in checks] if history.layouts_of(DataModel.MIXED) else []
 
@@ -76,7 +76,7 @@ def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
 
 
 def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
-    """Check that no listing misses a write or delete that was acknowledged before it began."""
+    """Check that no listing of keys misses a write or delete acknowledged before it began."""
     promise = _Promise("fresh listings", history)
     if stale := _find_stale(promise.keys, _LISTINGS):
         return promise.broken(stale, len(stale))
@@ -119,7 +119,7 @@ def check_linearizability(history: TrialHistory) -> PromiseFindings:
 
 
 def needs_more_reads(history: TrialHistory) -> bool:
-    """Return whether a fault should last longer, to get enough reads to judge freshness."""
+    """Return whether a fault should last longer, to get enough reads to judge fresh reads."""
     began = [period.applied for period in history.faults if period.ended is None]
     if not began or not history.layouts_of(DataModel.MIXED):
         return False
@@ -158,7 +158,7 @@ def _find_stale(keys: Iterable[KeyLog], reads_of: _Reads) -> list[Violation]:
 
 
 class _Promise:
-    """A builder of the verdicts on one promise."""
+    """Builds the verdict on whether a store kept one promise: held, broken or unchecked."""
 
     def __init__(self, name: str, history: TrialHistory) -> None:
         self._name = name
@@ -176,12 +176,15 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.BROKEN, reason, (example, *others))
 
     def has_same_clients(self, store: StoreLog) -> bool:
-        """Return whether a store's write-once keys are read by the same clients as hot keys."""
+        """Return whether the default and the mixed workload read a store in the same way."""
         names = {hot.layout.name for hot in self.stores}
         return store.layout.name in names and not store.layout.reads_own_copies
 
     def broken_by_new_key(self) -> PromiseFindings | None:
-        """Return a broken verdict if the same clients had a stale read of a write-once key."""
+        """Return that the promise is broken if the default workload had a stale read, or None.
+
+        That counts only if it reads the store through the same clients as the mixed workload.
+        """
         for store in store_logs(self._history):
             if self.has_same_clients(store) and (stale := stale_reads(store)):
                 read = stale[0]
@@ -196,7 +199,7 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.UNCHECKED, reason)
 
     def held(self, reads_of: _Reads, noun: str, remark: str = "") -> PromiseFindings:
-        """Return the verdict that the promise held, or that there is too little evidence.
+        """Return the verdict on a promise of which no violation was found: held or unchecked.
 
         It held if no write was lost, and enough reads could have broken it.
         """
@@ -228,9 +231,9 @@ _Span = tuple[float, float]
 
 
 def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
-    """Return the periods in which reads can show the effects of the faults.
+    """Return the time spans in which a read could show that a fault makes reads stale.
 
-    If a fault made every read fail, or cannot be held, its effects can only show after it.
+    If a fault made every read fail, or lasts only a moment, its effects can only show after it.
     """
     gets = [one for one in store.operations if isinstance(one.request, Get)]
     never_held = {step.fault for step in history.plan if step.for_s == 0}
@@ -244,7 +247,7 @@ def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
 
 
 def _telling_reads(store: HotKeyLog, reads_of: _Reads, spans: Sequence[_Span]) -> list[Operation]:
-    """Return the reads that had to show a write made in the same fault period."""
+    """Return the reads during a fault that followed an acknowledged write in that fault."""
     telling = {}
     for log, (since, until) in itertools.product(store.keys.values(), spans):
         ends = (write.completed for write in log.writes if write.is_ok and write.began >= since)
@@ -258,7 +261,10 @@ def _telling_reads(store: HotKeyLog, reads_of: _Reads, spans: Sequence[_Span]) -
 def _unasked_nodes(
     store: HotKeyLog, telling: Iterable[Operation], spans: Sequence[_Span]
 ) -> list[str]:
-    """Return the nodes that neither answered a read that could be stale, nor refused one."""
+    """Return the nodes on which fresh reads were not tested during the fault.
+
+    Such a node neither answered a read that could have been stale, nor refused one.
+    """
     asked = {read.node for read in telling}
     for log in store.keys.values():
         for read in (*log.unanswered, *log.gets):
@@ -268,7 +274,7 @@ def _unasked_nodes(
 
 
 def _has_waited(read: Operation, span: _Span) -> bool:
-    """Return whether a read failed during a span, or took more than half of it."""
+    """Return whether a read failed during a time span, or took more than half of that span."""
     since, until = span
     overlap_s = min(read.ended, until) - max(read.began, since)
     return overlap_s > (until - since) / 2 if read.is_ok else overlap_s >= 0

@@ -15,9 +15,10 @@ MAX_DECIMALS = 4
 
 @dataclass(frozen=True)
 class Violation:
-    """Operations on one key that contradict each other.
+    """A few operations on one key that contradict each other, such as a stale read.
 
-    `template` is their sentence. It refers to them by position, and to the members of `Phrases`.
+    `template` is the format string that describes them.
+    It refers to each by its position, and to the attributes of its `Phrases`.
     """
 
     log: KeyLog
@@ -26,22 +27,22 @@ class Violation:
 
     @property
     def key(self) -> str:
-        """The key on which the operations ran."""
+        """The key on which the contradictory operations ran."""
         return self.log.key
 
     def phrases(self, zero: float) -> list[Phrases]:
-        """Return the words for each operation, with times that count from `zero`."""
+        """Return phrases for each of the contradictory operations, with times from `zero`."""
         decimals = _decimals_to_tell_apart({one.ended - zero for one in self.operations})
         return [Phrases(self.log, operation, zero, decimals) for operation in self.operations]
 
     def sentence(self, zero: float) -> str:
-        """Return the sentence that describes the violation, without a full stop."""
+        """Describe how the operations on a key contradict each other, without a full stop."""
         return self.template.format(*self.phrases(zero))
 
 
 @dataclass(frozen=True)
 class Phrases:
-    """The phrases that describe one operation in the sentence of a violation."""
+    """The phrases that describe one read or write in a message about a key's wrong value."""
 
     log: KeyLog
     operation: Operation
@@ -50,7 +51,7 @@ class Phrases:
 
     @property
     def request(self) -> str:
-        """What was asked for, such as `PUT of v7 if absent`."""
+        """A phrase for what a client asked the store to do, such as `PUT of v7 if absent`."""
         match self.operation.request:
             case Put(value=value, how=how):
                 return f"{how or 'PUT'} of {value}"
@@ -63,7 +64,7 @@ class Phrases:
 
     @property
     def result(self) -> str:
-        """How the operation ended, such as `found v7`."""
+        """A phrase for how a request to the store ended, such as `found v7`."""
         if isinstance(self.operation.request, Get | List):
             return f"found {self.log.value_seen(self.operation) or 'nothing'}"
         return {
@@ -75,7 +76,7 @@ class Phrases:
 
     @property
     def at(self) -> str:
-        """When the operation ended, such as `at 1.5 s`."""
+        """A phrase for when a request to the store ended, such as `at 1.5 s`."""
         seconds = round(self.operation.ended - self.zero, self.decimals)
         time = f"{abs(seconds):.{self.decimals}f} s"
         return f"at {time}" if seconds >= 0 else f"{time} before the trial"
@@ -92,7 +93,7 @@ def _decimals_to_tell_apart(times: set[float]) -> int:
 
 
 def explain_read(log: KeyLog, read: Operation) -> Violation:
-    """Return the violation that explains why a read, listing or condition was stale."""
+    """Return the operations that prove a read, listing or conditional write saw a wrong value."""
     value = log.value_seen(read)
     earlier = [write for write in log.writes if write.invoked < read.completed]
     attempts = [write for write in earlier if value_written(write) == value]
@@ -116,7 +117,7 @@ def is_about_delete(stale: Violation) -> bool:
 
 
 def explain_in_order(log: KeyLog, opening: str, operations: Iterable[Operation]) -> Violation:
-    """Return a violation whose sentence lists operations in the order of their ends."""
+    """Return a `Violation` that lists contradictory operations in the order in which they ended."""
     in_order = tuple(sorted(operations, key=attrgetter("completed")))
     *others, last = (f"{{{position}}}" for position in range(len(in_order)))
     listed = f"{', '.join(others)}, and {last}" if others else last
@@ -124,5 +125,5 @@ def explain_in_order(log: KeyLog, opening: str, operations: Iterable[Operation])
 
 
 def shortest(violations: Sequence[Violation]) -> Violation:
-    """Return the first of the violations that have the fewest operations."""
+    """Return the simplest example of a consistency violation: fewest operations, then earliest."""
     return min(violations, key=lambda one: (len(one.operations), one.operations[0].completed))

@@ -20,7 +20,10 @@ from straybit.chaos.history.operations import Get, Operation, Put, PutIf, Status
 
 
 def explain_impasse(log: KeyLog, impasse: Operation) -> Violation:
-    """Return the violation of a key whose search has ended at `impasse`."""
+    """Return the few operations that prove that a key's history is not linearizable.
+
+    `impasse` is the first operation that no order explains.
+    """
     operations = [one for one in (*log.writes, *log.gets) if one.invoked < impasse.completed]
     proof = _shrink(sorted(operations, key=attrgetter("invoked")))
     return explain_in_order(log, "no order explains that ", _with_sources(log, proof))
@@ -51,9 +54,9 @@ def _is_illegal(operations: Sequence[Operation]) -> bool:
 
 
 def _with_sources(log: KeyLog, proof: Sequence[Operation]) -> list[Operation]:
-    """Return the operations of a proof, with the writes whose values they read.
+    """Return the operations that disprove linearizability, plus the writes that they read.
 
-    Writes that only had to be over by then are left out.
+    Other writes that were already overwritten before the first of those reads are left out.
     """
     observers = [one for one in proof if isinstance(one.request, Get | PutIf)]
     found = {one.result for one in observers} - {None}

@@ -18,7 +18,7 @@ _FindViolations = Callable[[TopicFindings], Iterator[str]]
 
 
 def check_no_duplicates(topics: Sequence[TopicFindings], fault_at: float) -> PromiseCheck:
-    """Check that no value is at two offsets."""
+    """Check that no broker has stored the same message at two offsets of its log."""
     return _check("no duplicates", _find_duplicates, topics, fault_at)
 
 
@@ -28,7 +28,7 @@ def check_order(topics: Sequence[TopicFindings], fault_at: float) -> PromiseChec
 
 
 def has_met_fault(topic: TopicFindings, fault_at: float) -> bool:
-    """Return whether some owed message was sent during or after the fault."""
+    """Return whether a broker acknowledged any message sent during or after the fault."""
     return any(send.began >= fault_at and send.key in topic.owed for send in topic.sends)
 
 
@@ -72,9 +72,9 @@ def _find_duplicates(topic: TopicFindings) -> Iterator[str]:
 
 
 def _find_inversions(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for each message that is stored out of order.
+    """Yield a line for each message that a broker has stored out of order.
 
-    Each copy is judged alone, and a duplicate by its first offset.
+    Each replica's log is judged alone, and a duplicated message by its first offset.
     """
     by_producer = defaultdict(list)
     for send in topic.sends:
@@ -89,9 +89,9 @@ def _find_inversions(topic: TopicFindings) -> Iterator[str]:
 
 
 def _overtakers(sends: Sequence[Operation], places: dict[str, Place]) -> Iterator[tuple[str, str]]:
-    """Yield the key and a sentence for each message stored before one sent earlier.
+    """Yield the key and a description of each message stored ahead of one sent earlier.
 
-    Two sends have an order only if one was acknowledged before the other began.
+    One send counts as earlier only if it was acknowledged before the other began.
     """
 
     def stored(send: Operation) -> list[tuple[Place, str]]:

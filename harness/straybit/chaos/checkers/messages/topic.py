@@ -29,7 +29,7 @@ Place = tuple[int, int]
 
 
 class TopicFindings:
-    """The operations on one topic, and the harm that they show."""
+    """The sends, deliveries and reads of one broker topic, and the harm that they show."""
 
     def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
         self.layout = layout
@@ -46,7 +46,7 @@ class TopicFindings:
 
     @cached_property
     def sent(self) -> dict[str, Operation]:
-        """The send of each key, even if it has failed or is still open."""
+        """The send request for each message, by key, even if it failed or is still open."""
         return {message.key: send for send in self.sends for message in send.messages}
 
     def _due(self) -> Iterator[tuple[Send, Sequence[LoggedMessage]]]:
@@ -57,7 +57,7 @@ class TopicFindings:
 
     @cached_property
     def owed(self) -> dict[str, LoggedMessage]:
-        """The messages that were acknowledged before the audit, by key."""
+        """The messages that a broker acknowledged before the final read, and so must have."""
         batches = (messages for request, messages in self._due() if not request.was_read)
         return {message.key: message for messages in batches for message in messages}
 
@@ -68,7 +68,10 @@ class TopicFindings:
 
     @property
     def bypassed(self) -> dict[str, set[str]]:
-        """The messages that a flip may have changed on a node, and that only others delivered."""
+        """For each node, the messages that a flip may have changed there, but that went unread.
+
+        Only other nodes delivered those messages to the consumers.
+        """
         by_node = {}
         for node, keys in self.layout.flipped.items():
             deliveries = (one for one in self.deliveries if one.node == node)
@@ -84,7 +87,7 @@ class TopicFindings:
 
     @cached_property
     def _readings(self) -> dict[str, list[Operation]]:
-        """For each node, the pages of the log that the audit has last read through it."""
+        """For each node, the pages of the broker's log from the last read after the recovery."""
         by_node: dict[str, list[Operation]] = {}
         for page in self._in_audit(self.pages):
             if page.node not in by_node or by_node[page.node][0].request != page.request:
@@ -94,7 +97,7 @@ class TopicFindings:
 
     @cached_property
     def copies(self) -> dict[str, list[LoggedMessage]]:
-        """For each node, the messages in its log, if that could be read to its end."""
+        """The messages in each broker node's log, if that log could be read to its end."""
         return {
             node: [message for page in pages for message in page.messages]
             for node, pages in self._readings.items()
@@ -103,7 +106,7 @@ class TopicFindings:
 
     @property
     def unreadable(self) -> dict[str, str]:
-        """The error of each node whose log the audit could not read to its end."""
+        """The error of each broker node whose log could not be read to its end after recovery."""
         return {
             node: pages[-1].error or "its end was not reached"
             for node, pages in self._readings.items()
@@ -112,12 +115,12 @@ class TopicFindings:
 
     @property
     def backlog(self) -> Operation | None:
-        """The audit's last request that asked the broker whether any messages are left."""
+        """The last request after the recovery that asked the broker whether messages are left."""
         return next(reversed(self._in_audit(self._questions)), None)
 
     @cached_property
     def sightings(self) -> dict[LoggedMessage, Operation]:
-        """The first operation that has shown each value at each offset."""
+        """For each message and offset, the first send, delivery or read that showed it."""
         first: dict[LoggedMessage, Operation] = {}
         for operation in (*self.sends, *self.deliveries, *self.pages):
             for message in operation.messages:
@@ -125,7 +128,7 @@ class TopicFindings:
         return first
 
     def placed(self) -> Iterator[tuple[Place, LoggedMessage]]:
-        """Yield the place of each seen message that has an offset and was really sent."""
+        """Yield each sent message that was seen in the log, with its partition and offset."""
         for message in self.sightings:
             if message.offset is not None and message.key in self.sent:
                 yield (message.partition, message.offset), message
@@ -134,7 +137,7 @@ class TopicFindings:
 
     @cached_property
     def strays(self) -> dict[str, list[Operation]]:
-        """For each value that nobody sent, the operations that returned it."""
+        """For each message that a broker returned but nobody sent, the requests that got it."""
         strays = defaultdict(list)
         for operation in (*self.deliveries, *self.pages):
             for message in operation.messages:
@@ -144,7 +147,7 @@ class TopicFindings:
 
     @cached_property
     def conflicts(self) -> dict[Place, tuple[LoggedMessage, LoggedMessage]]:
-        """Two conflicting messages for each offset that has held different values."""
+        """For each offset of a topic that has held different messages, two of those messages."""
         first: dict[Place, LoggedMessage] = {}
         conflicts = {}
         for place, message in self.placed():
@@ -154,7 +157,7 @@ class TopicFindings:
 
     @cached_property
     def changed(self) -> set[str]:
-        """The keys at whose offset a value appeared that nobody sent.
+        """The keys of the messages that the broker replaced with a value that nobody sent.
 
         They do not also count as missing.
         """
@@ -164,7 +167,7 @@ class TopicFindings:
 
     @cached_property
     def missing(self) -> dict[str, set[str]]:
-        """The keys of the acknowledged messages that each copy lacks, if it lacks any."""
+        """For each broker node that lacks acknowledged messages, the keys of those messages."""
         by_node = {}
         for node, messages in self.copies.items():
             if keys := self.owed.keys() - {one.key for one in messages} - self.changed:
@@ -173,14 +176,17 @@ class TopicFindings:
 
     @cached_property
     def gone(self) -> set[str]:
-        """The keys of the acknowledged messages that no copy has."""
+        """The keys of the acknowledged messages that are in no replica of the broker's log."""
         if not self.copies or self.missing.keys() != self.copies.keys():
             return set()
         return set.intersection(*self.missing.values())
 
     @cached_property
     def undelivered(self) -> set[str]:
-        """The acknowledged keys that no consumer got in time, unless other harm explains that."""
+        """The keys of the acknowledged messages that no consumer received in time.
+
+        Messages that are already known to be changed, or gone from the log, are left out.
+        """
         batches = (messages for request, messages in self._due() if not request.was_delivered)
         keys = {message.key for messages in batches for message in messages}
         keys -= self.gone | self.changed
@@ -193,7 +199,7 @@ class TopicFindings:
 
     @property
     def dropped(self) -> set[str]:
-        """The `undelivered` keys, if the broker says that it has nothing left."""
+        """The keys of the messages that no consumer got, if the broker says that none are left."""
         is_drained = self.backlog is not None and self.backlog.is_end
         return self.undelivered - self.delivered if is_drained else set()
 
@@ -204,24 +210,24 @@ class TopicFindings:
 
     @property
     def intact(self) -> set[str]:
-        """The acknowledged keys that consumers received, and that each copy of a log still has."""
+        """The keys of acknowledged messages that were delivered, and that no replica has lost."""
         if not (self.copies or self.layout.is_queue):
             return set()
         return (self.owed.keys() & self.delivered) - self.lost
 
     @property
     def wrong_nodes(self) -> list[str]:
-        """The nodes through which harm has shown."""
+        """The broker's nodes that lost or changed a message, or returned one that nobody sent."""
         nodes = {one.node for operations in self.strays.values() for one in operations}
         nodes.update(self.missing, (self.sent[key].node for key in self.dropped))
         nodes.update(self.sightings[later].node for _, later in self.conflicts.values())
         return sorted(nodes)
 
     def may_catch_up(self, node: str) -> bool:
-        """Return whether a node's copy of the log may still get the messages that it lacks.
+        """Return whether a replica of a broker's log may still get the messages that it lacks.
 
-        That is ruled out once it goes on with later messages, if no other copy has that either,
-        or if replicas only ever append.
+        That is ruled out once the replica has later messages, provided that no other replica has
+        the missing ones either, or that replicas only ever append.
         """
         latest: dict[int, int] = defaultdict(int)
         for message in self.copies[node]:

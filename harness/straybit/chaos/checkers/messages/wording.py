@@ -17,18 +17,18 @@ def count_of(count: int, noun: str) -> str:
 
 
 def describe_place(place: Place) -> str:
-    """Name an offset, and its partition unless that is the first."""
+    """Describe a message's position in a topic: its offset, and its partition unless 0."""
     partition, offset = place
     return f"offset {offset} of partition {partition}" if partition else f"offset {offset}"
 
 
 def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
-    """Yield a line for each rule that the broker has broken."""
+    """Yield a line for each way in which a broker has lost, changed or invented messages."""
 
     def origin(keys: Collection[str]) -> str:
-        """Describe where and when lost messages were sent, and name one of them.
+        """Describe where and when a broker's lost messages were sent, and name one of them.
 
-        That one need not be the first of its batch.
+        The named message need not be the first of its batch.
         """
         sends = (replace(topic.sent[key], request=Send(key)) for key in sorted(keys))
         return describe_origin(sends, fault_at)
@@ -80,7 +80,7 @@ def describe_stuck_consumers(topic: TopicFindings) -> Iterator[str]:
 
 
 def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for each node whose copy of a flipped message may not have been read."""
+    """Yield a line for each broker node that may hold a flipped message that nobody read."""
     for node, keys in topic.bypassed.items():
         yield (
             f"the replica on {node} was not checked: other nodes delivered "
@@ -90,7 +90,7 @@ def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
 
 
 def describe_intact(topic: TopicFindings) -> str:
-    """Describe how many messages are intact, and whose copies were read."""
+    """Describe how many of a broker's messages are intact, and which replicas were read."""
     if not (count := len(topic.intact)):
         return "no data was checked: nothing was read back"
     line = f"{count_of(count, 'acknowledged message')} reached a consumer"

@@ -41,7 +41,10 @@ class Anomaly(Enum):
 
 
 class Link(IntEnum):
-    """Why one transaction comes before another. If there are several reasons, the lowest counts."""
+    """The kind of dependency by which one transaction must come before another.
+
+    If two transactions have several kinds, the one with the lowest number counts.
+    """
 
     WRITE_WRITE = 0
     """The later transaction appended to a list after the earlier one."""
@@ -52,7 +55,7 @@ class Link(IntEnum):
 
 
 class Dependency(NamedTuple):
-    """Why one transaction precedes another in a cycle, and the key of the list that shows it."""
+    """Why one transaction must precede another, and the key of the stored list that shows it."""
 
     link: Link
     key: int
@@ -60,10 +63,11 @@ class Dependency(NamedTuple):
 
 @dataclass(frozen=True)
 class Case:
-    """The transactions that prove an anomaly.
+    """An example of an isolation anomaly, with the transactions that prove it.
 
-    In a cycle, each has the dependency by which it comes before the next, and the last before the
-    first. Otherwise, the first has read the list `key`, and `value` is the one in question.
+    If they form a cycle, `cycle` has the dependency by which each comes before the next, and the
+    last before the first. Otherwise, the first has read the stored list `key`, and `value` is the
+    element in question.
     """
 
     anomaly: Anomaly
@@ -74,18 +78,18 @@ class Case:
 
     @property
     def size(self) -> tuple[int, int]:
-        """The numbers of transactions and steps. A smaller case is easier to read."""
+        """The numbers of transactions and operations in an anomaly's example; fewer read better."""
         return len(self.transactions), sum(len(one.steps) for one in self.transactions)
 
 
 class Cases:
-    """A collection that keeps the smallest example of each anomaly."""
+    """A collection that keeps the smallest example of each transaction isolation anomaly."""
 
     def __init__(self) -> None:
         self.smallest: dict[Anomaly, Case] = {}
 
     def add(self, case: Case) -> None:
-        """Keep a case if it is the smallest of its anomaly so far."""
+        """Keep an example of an isolation anomaly if it is the smallest of its kind so far."""
         known = self.smallest.get(case.anomaly)
         if known is None or case.size < known.size:
             self.smallest[case.anomaly] = case

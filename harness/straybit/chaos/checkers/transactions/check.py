@@ -21,10 +21,10 @@ MIN_CONFLICTS = 30
 
 @dataclass(frozen=True, kw_only=True)
 class Contention:
-    """Counts of how much the transactions competed with each other.
+    """Counts of how much a workload's transactions competed for the same data.
 
-    A *conflict* is a commit that ran beside another transaction which wrote one of its lists. That
-    other one may have been aborted, as a store that keeps its promise often must do.
+    A *conflict* is a committed transaction that overlapped another which wrote to one of its keys.
+    That other one may have been aborted, as a store often must do to keep its isolation level.
     """
 
     commits: int = 0
@@ -33,7 +33,7 @@ class Contention:
 
     @property
     def shortage(self) -> str:
-        """Why the absence of anomalies would prove nothing, or an empty string."""
+        """Why too few transactions committed or conflicted to judge isolation, or ""."""
         if self.commits < MIN_COMMITS:
             return f"only {self.commits} transactions were committed, and it takes {MIN_COMMITS}"
         if self.conflicts < MIN_CONFLICTS:
@@ -46,9 +46,9 @@ class Contention:
 
 @dataclass(frozen=True, kw_only=True)
 class IsolationFindings:
-    """The result of checking one store's transactions.
+    """The result of checking one store's transactions for isolation anomalies.
 
-    `cases` has the smallest case of each anomaly, the worst first.
+    `cases` has the smallest example of each anomaly, the worst first.
     """
 
     contention: Contention = Contention()
@@ -60,7 +60,7 @@ class IsolationFindings:
     doubt: str = ""
 
     def ruled_out_by(self, guarantee: Guarantee) -> list[Case]:
-        """Return the cases that contradict a guarantee."""
+        """Return the examples of those anomalies that a given isolation guarantee forbids."""
         return [case for case in self.cases if guarantee.includes(case.anomaly.prevented_by)]
 
 
@@ -93,7 +93,7 @@ def check_transactions(log: Sequence[Operation]) -> IsolationFindings:
 
 
 def measure_contention(log: Iterable[Operation]) -> Contention:
-    """Count the commits, aborts and conflicts in a log.
+    """Count the commits, aborts and conflicts in a log of transactions.
 
     A replica runs only reads, so its transactions prove no isolation and are left out.
     """

@@ -27,7 +27,10 @@ MAX_VISITS = 60
 
 @dataclass(frozen=True)
 class _Shape:
-    """A kind of cycle: one step of the kind `start`, and others no higher than `highest`."""
+    """A kind of cycle in the graph of dependencies between transactions.
+
+    It has one edge of the kind `start`, and no other edge of a kind above `highest`.
+    """
 
     start: Link
     highest: Link
@@ -53,7 +56,10 @@ _SHAPES = (
 
 
 def find_cycles(graph: Graph) -> Iterator[tuple[Anomaly, list[int]]]:
-    """Yield cycles with their anomalies, among them one of each shape that exists."""
+    """Yield cycles of dependencies between transactions, each with the anomaly that it proves.
+
+    They include at least one for each kind of cycle that the graph has.
+    """
     tangled = {state // 2 for states in _components(graph, _ANY, graph) for state in states}
     for shape in _SHAPES:
         for cycle in _find_examples(graph, shape, tangled):
@@ -79,9 +85,9 @@ def _find_examples(graph: Graph, shape: _Shape, among: Collection[int]) -> Itera
 
 
 def _first_steps(graph: Graph, shape: _Shape, states: set[int]) -> Iterator[tuple[int, int]]:
-    """Yield the steps inside a component from which a cycle of this shape can start.
+    """Yield the graph edges at which the search for a given kind of dependency cycle starts.
 
-    Each step inside a component is part of some cycle.
+    They lie inside one strongly connected component, so each is part of some cycle.
     """
     for first in sorted(states):
         transaction, follows_unseen = divmod(first, 2)
@@ -97,7 +103,10 @@ def _find_path(
     goal: int,
     max_visits: int,
 ) -> list[int]:
-    """Return a shortest path with the goal moved to its front, or nothing."""
+    """Return a shortest path from `start` to `goal` in a graph, with `goal` moved to its front.
+
+    Return an empty list if none is found within `max_visits` vertices.
+    """
     came_from = {start: start}
     queue = deque([start])
     while queue and len(came_from) <= max_visits:
@@ -115,9 +124,9 @@ def _find_path(
 
 
 def _without_repeats(graph: Graph, walk: list[int]) -> list[int]:
-    """Reduce a closed walk to a cycle that meets no transaction twice.
+    """Reduce a closed walk in the dependency graph to a cycle with no transaction twice.
 
-    A walk that meets one twice is two cycles, and one of them has the walk's shape.
+    A walk that visits one twice consists of two cycles, and one of them is of the walk's kind.
     """
     positions: dict[int, int] = {}
     for index, transaction in enumerate(walk):
@@ -146,7 +155,7 @@ def _name(graph: Graph, cycle: Sequence[int]) -> Anomaly:
 
 
 def _components(graph: Graph, shape: _Shape, roots: Iterable[int]) -> Iterator[set[int]]:
-    """Yield the strongly connected components that have several states.
+    """Yield the dependency graph's strongly connected components that have several vertices.
 
     This is Gabow's path-based algorithm, without recursion.
     """

@@ -15,9 +15,9 @@ Graph = dict[int, dict[int, Dependency]]
 
 
 class GraphBuilder:
-    """A builder of the graph of dependencies between transactions.
+    """Builds the graph of which transactions must come before which.
 
-    A lost update goes to the `cases` instead, since it is a named anomaly.
+    A lost update is added to the anomalies in `cases` instead, since it needs no search for cycles.
     """
 
     def __init__(self, lists: Lists, orders: Mapping[int, Values], cases: Cases) -> None:
@@ -31,7 +31,7 @@ class GraphBuilder:
         """For each list, the committed writers whose values no read has shown."""
 
     def build(self) -> Graph:
-        """Build and return the graph of dependencies."""
+        """Build and return the graph of which transactions must come before which."""
         for key in tuple(self._lists.writers):
             self._add_writes(key)
         for transaction in self._lists.transactions:
@@ -40,9 +40,9 @@ class GraphBuilder:
         return self.graph
 
     def _link(self, earlier: Operation, later: Operation, link: Link, key: int) -> None:
-        """Add a dependency between two transactions, unless either was lost.
+        """Record that one transaction must precede another, unless the store lost either.
 
-        A lost transaction has its own anomaly, and no place in any order.
+        A lost transaction is reported as an anomaly of its own, and has no place in any order.
         """
         if earlier is later or earlier.invoked in self._lost or later.invoked in self._lost:
             return
@@ -60,9 +60,10 @@ class GraphBuilder:
             self._link(writers[order[-1]], writer, Link.WRITE_WRITE, key)
 
     def _add_reads(self, transaction: Operation) -> None:
-        """Add the dependencies that a transaction's reads show.
+        """Add to the graph the dependencies on other transactions that one's reads reveal.
 
-        A read after its own append only repeats the order of the writes, and is skipped.
+        A read after the transaction's own append only repeats the order of the writes, and is
+        skipped.
         """
         results = iter(transaction.lists)
         first_appends: dict[int, int] = {}
@@ -82,17 +83,17 @@ class GraphBuilder:
             self._add_unseen(transaction, key, len(values), first_appends.get(key))
 
     def _is_version(self, key: int, values: Values) -> bool:
-        """Return whether a read shows a committed state of its list.
+        """Return whether a transaction read a stored list in a state that had been committed.
 
-        Any other read is an anomaly of that list.
+        Any other read is reported as an anomaly of that list.
         """
         is_in_order = self._orders.get(key, ())[: len(values)] == values
         return is_in_order and not self._lists.is_intermediate(key, values)
 
     def _add_unseen(self, reader: Operation, key: int, count: int, own_value: int | None) -> None:
-        """Add the dependencies from a reader to the writers whose values it did not see.
+        """Record that a transaction must precede those whose appends to a list it did not see.
 
-        `count` is how many values it read, and `own_value` what it then appended.
+        `count` is how many values it read from that list, and `own_value` what it then appended.
         """
         order = self._orders.get(key, ())
         if count == len(order):

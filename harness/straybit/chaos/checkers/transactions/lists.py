@@ -14,16 +14,17 @@ Values = tuple[int, ...]
 
 
 class ListRead(NamedTuple):
-    """What a transaction has read of one list."""
+    """The values that one transaction has read from one list in the store."""
 
     reader: Operation
     values: Values
 
 
 class Lists:
-    """The lists that the transactions of a log read and append to.
+    """The lists in a store that a workload's transactions read and append to.
 
-    The reads of the audit are called the *last* reads, and do not count as transactions.
+    The reads that check those lists after the recovery are called the *last* reads, and do not
+    count as transactions.
     """
 
     def __init__(self, log: Sequence[Operation]) -> None:
@@ -43,7 +44,7 @@ class Lists:
 
     @cached_property
     def lacking(self) -> dict[str, list[tuple[int, int]]]:
-        """The keys and values that each node lacked in the end, although they were committed."""
+        """For each node, the committed appends that it lacked in the end, as list key and value."""
         shown_at: dict[int, int] = {}
         for key, by_node in self.last_reads.items():
             for audit, values in by_node.values():
@@ -65,9 +66,9 @@ class Lists:
         return {node: pairs for node, pairs in lacking.items() if pairs}
 
     def check(self, cases: Cases) -> dict[int, Values]:
-        """Add the anomalies of single lists to `cases`, and return each list's order of values.
+        """Check each stored list for isolation anomalies, and return the order of its values.
 
-        All its values were committed.
+        The anomalies are added to `cases`. All values in the result were committed.
         """
         for node, pairs in self.lacking.items():
             for key, value in pairs:
@@ -104,7 +105,11 @@ class Lists:
         return None
 
     def _check_within(self, transaction: Operation) -> Iterator[Case]:
-        """Compare each read with the earlier steps of its transaction, and with its writer's."""
+        """Yield the isolation anomalies in a single transaction's reads.
+
+        Each read is compared with that transaction's earlier operations, and with those of the
+        transaction that wrote the value.
+        """
         appended: dict[int, Values] = defaultdict(tuple)
         previous: dict[int, Values] = {}
         results = iter(transaction.lists)
@@ -124,7 +129,7 @@ class Lists:
                 yield Case(Anomaly.INTERMEDIATE_READ, readers, key=key, value=values[-1])
 
     def is_intermediate(self, key: int, values: Values) -> bool:
-        """Return whether a list ends with a value after which its writer appended another."""
+        """Return whether a read saw a list between two appends of one transaction."""
         writer = self.writers[key].get(values[-1]) if values else None
         if writer is None:
             return False
@@ -133,15 +138,18 @@ class Lists:
 
 
 def reads_of(transaction: Operation) -> Iterator[tuple[int, Values]]:
-    """Yield the key and the result of each read, if the transaction has committed."""
+    """Yield the list key and the result of each read in a transaction, if it has committed."""
     keys = (key for key, value in transaction.steps if value is None)
     return zip(keys, transaction.lists, strict=False)
 
 
 def _find_order(key: int, reads: Sequence[ListRead], cases: Cases) -> Values:
-    """Return the order of a list's values, and add a case for each read that disagrees.
+    """Work out in which order transactions appended their values to one stored list.
 
-    The audit's read decides. Only a transaction that ended after that began can have seen more.
+    Each read that disagrees with that order is added to `cases` as an anomaly.
+
+    The final read after the recovery decides the order.
+    Only a transaction that ended after that read began can have seen more values.
     """
     last = [read for read in reads if read.reader.stage is TrialStage.RECOVERY]
     best = max(last or reads, key=lambda read: len(read.values))

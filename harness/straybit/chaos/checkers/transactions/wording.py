@@ -41,7 +41,7 @@ _NO_ORDER = "No order fits, so they did not act as if they had run one after the
 
 
 def explain_case(case: Case, start: float) -> IsolationCase:
-    """Return the description of an anomaly's case for reports. Its times count from `start`."""
+    """Describe an example of an isolation anomaly for reports, with times counted from `start`."""
     names = [_name_of(one, number) for number, one in enumerate(case.transactions, 1)]
     conclusion = _CONCLUSIONS.get(case.anomaly, _NO_ORDER)
     conclusion = conclusion.format(*names, key=case.key, value=case.value)
