@@ -25,9 +25,9 @@ It stops for an audit if as many look wrong.
 
 
 class Archive:
-    """An archive of the writes to keys that nothing will write again.
+    """An archive of the writes from a storm's earlier rounds, kept to check them again later.
 
-    A sample has `sample_size` keys.
+    Nothing writes to their keys again. A sample of the archive has `sample_size` keys.
     """
 
     def __init__(self, sample_size: int) -> None:
@@ -37,11 +37,11 @@ class Archive:
 
     @property
     def has_unread(self) -> bool:
-        """Whether `sweep` has yet to read some of the archived writes."""
+        """Whether some writes of a storm's earlier rounds still await their final check."""
         return bool(self._unread)
 
     def add(self, writes: Sequence[Operation], dice: random.Random) -> None:
-        """Archive all writes of some keys."""
+        """Archive the writes of a finished storm round, which must be all writes of their keys."""
         by_key = defaultdict(list)
         for write in writes:
             by_key[write.key].append(write)
@@ -50,16 +50,16 @@ class Archive:
             self._examples += _spread(list(by_key.values()), self._sample_size, dice)
 
     def sample(self, dice: random.Random) -> list[Operation]:
-        """Return the writes of a few keys of every age."""
+        """Return the archived writes of a few random keys, spread evenly over a storm's rounds."""
         examples = _spread(self._examples, self._sample_size, dice)
         return [write for writes in examples for write in writes]
 
     def sweep(
         self, find_suspects: Callable[[Sequence[Operation]], Collection[str]]
     ) -> list[Operation]:
-        """Pass the archived writes, part by part, to a function that finds suspect keys.
+        """Check a storm's archived writes in batches, and return those of keys that look wrong.
 
-        Return the writes of those keys.
+        `find_suspects` reads one batch back, and returns those keys.
         """
         suspects: list[Operation] = []
         while self._unread and len(suspects) < WRITES_PER_PART:
@@ -71,7 +71,7 @@ class Archive:
 
 
 def writes_of(keys: Collection[str], writes: Iterable[Operation]) -> list[Operation]:
-    """Return the writes of some keys."""
+    """Return those of the logged writes that went to one of the given keys."""
     return [write for write in writes if write.key in keys]
 
 

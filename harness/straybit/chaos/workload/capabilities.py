@@ -18,38 +18,44 @@ from straybit.chaos.workload.unique_values import UniqueValues
 
 
 class Capability(Workload):
-    """An optional part of a workload."""
+    """The base class of the optional interfaces that a workload can implement."""
 
     @classmethod
     def among(cls, workloads: Iterable[Workload]) -> list[Self]:
-        """Return the workloads that have this capability."""
+        """Return those of the given workloads that implement this optional interface."""
         return [workload for workload in workloads if isinstance(workload, cls)]
 
 
 class ValueWriter(Capability):
-    """A workload that writes `values` at which faults of data can aim."""
+    """A workload whose written `values` can be the target of a flip or of bit rot."""
 
     values: UniqueValues
 
     @abstractmethod
     def write_now(self) -> None:
-        """Write once through each node and wait for that. The latest writes are easy to lose."""
+        """Write one new value through each node, and wait until those writes have ended.
+
+        The latest writes are the easiest for a store to lose.
+        """
 
     def write_for_flip(self) -> None:
-        """Write the values that a flip is waiting for."""
+        """Write new values, so that a pending flip gets a message to change."""
         self.write_now()
 
 
 class FlipFollower(Capability):
-    """A workload that can read a flipped write's changed copy, which the audit may miss."""
+    """A workload that can read from the very node that received a flipped write.
+
+    The usual read after the recovery may miss that node's changed replica.
+    """
 
     @abstractmethod
     def follow_flip(self, receiver: str) -> None:
-        """Read the latest values through the node that has got the flip."""
+        """Read the workload's latest values through the node that received a flipped message."""
 
 
 class Rusher(Capability):
-    """A workload that can write faster, so that a kill meets writes in progress."""
+    """A workload that can write faster, so that a node is killed while writes are in flight."""
 
     @abstractmethod
     def rushing(self) -> AbstractContextManager[None]:
@@ -61,49 +67,50 @@ class SurvivorWatcher(Capability):
 
     @abstractmethod
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """Return a function that tells whether the nodes that are not `down` work."""
+        """Return a function that tells whether a store works through the nodes not in `down`."""
 
 
 class TrafficProbe(Capability):
-    """A workload whose steady traffic can notice a fault, and the recovery from it."""
+    """A workload whose background requests can notice a fault, and the recovery from it."""
 
     @property
     @abstractmethod
     def is_probe(self) -> bool:
-        """Whether the steady traffic shows anything that the system's own probes do not."""
+        """Whether the workload's background requests reveal more than the system's own probes."""
 
     @abstractmethod
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[Problem]:
-        """Return the nodes that worked before `fault_at`, and have failed or lagged `since`."""
+        """Return a problem for each node that worked before a fault, and fails or lags `since`."""
 
     @abstractmethod
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
-        """Return the operations that each round of probes expects to see in the steady traffic.
+        """Return the kinds of background request that must succeed for a recovery to count.
 
-        Unless the cluster `is_whole`, a node may lack its peers, so any one node is enough.
+        Each comes with its nodes. Unless the cluster `is_whole`, a node may lack its peers, so a
+        success through any one node is enough.
         """
 
 
 class SpotChecker(Capability):
-    """A workload that can check its data outside an audit."""
+    """A workload that can check its data at other times than a trial's final read-back."""
 
     @abstractmethod
     def find_lag(self, fault_at: float, *, since: float) -> Iterable[Problem]:
-        """Return a problem for each node that lacks a write from before `since`.
+        """Return a problem for each node that lacks a write from before the time `since`.
 
-        This reads while the traffic goes on.
+        This reads while the workload keeps running.
         """
 
     @abstractmethod
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the surviving nodes show all the data that they will ever get."""
+        """Return a function that tells whether a store's surviving nodes have caught up."""
 
     @abstractmethod
     def find_new_harm(self) -> Iterable[str]:
-        """Read outside a trial, and describe the harm that no audit has found."""
+        """Read the workload's data outside a trial, and describe harm that no trial has found."""
 
     def is_gone(self) -> bool:
-        """Return whether every node says that the place for its data no longer exists."""
+        """Return whether every node says that the workload's topic or the like no longer exists."""
         return False
 
     def is_lost_everywhere(self, before: float) -> bool:

@@ -42,6 +42,6 @@ def usual_workloads(store: Store) -> list[WorkloadType]:
 
 
 def rehearsal_for(store: Store, clock: WorkloadClock) -> Rehearsal:
-    """Return the rehearsal that tries out a store, which must have a usual workload."""
+    """Return a `Rehearsal`, which tests without faults that a store's default workload works."""
     workload = usual_workloads(store)[0]
     return _REHEARSALS[workload](store, clock)

@@ -20,14 +20,17 @@ Finding a key that it selects takes `1 / rate` hashes.
 
 
 class ChangedBodies(msgspec.Struct, frozen=True):
-    """The links on which faulty balancers change S3 objects in one direction, and how often."""
+    """The links on which a simulated faulty balancer corrupts S3 bodies, and how often."""
 
     links: tuple[str, ...] = ()
     rate: float = 1.0
 
 
 def find_changed_bodies(flips: Iterable[Flip], direction: Direction) -> ChangedBodies:
-    """Recognize the toxics of faulty balancers. A replay command lists nothing but these."""
+    """Find, among a trial's flips, those that corrupt S3 bodies as a faulty balancer would.
+
+    They must be recognized, since a command that replays the trial lists only its flips.
+    """
     expected = {"message": "request", "identity": S3_UPLOAD, "field": "body"}
     if direction is Direction.DOWN:
         expected |= {"message": "reply", "identity": S3_DOWNLOAD}

@@ -16,10 +16,12 @@ from straybit.chaos.workload.pacer import WorkloadClock
 def find_stores(
     clients: Store, groups: Groups, clock: WorkloadClock, *, rename: Callable[[str], str] = str
 ) -> list[Store]:
-    """Return each store with its replicas and shards. Raises TargetError if one does not work.
+    """Find out by test writes which separate stores, replicas and shards some nodes form.
 
-    A store is named by its group or its only node, which `rename` gets. Otherwise it keeps the name
-    of `clients`.
+    Return those stores. Raises TargetError if one does not work.
+
+    A store is named after its group or its only node, passed through `rename`.
+    Otherwise it keeps the name of `clients`.
     """
 
     def store_of(nodes: Collection[str]) -> Store:
@@ -42,7 +44,7 @@ def find_stores(
 
 
 def find_object_store(endpoints: S3Endpoints, clock: WorkloadClock) -> list[Store]:
-    """Return the store behind the endpoints that take uploads, if there are any."""
+    """Return a list with the store behind the S3 endpoints, or [] if none takes uploads."""
     if (store := endpoints.store()) is None:
         return []
     if len(store.nodes) > 1 and not store.path.is_surveyed:

@@ -33,9 +33,9 @@ def plan_uploads(
     checksum: str,
     flips: Sequence[Flip] = (),
 ) -> str:
-    """Add uploads through an endpoint, in the way that `flips` need.
+    """Add S3 uploads through a service to a trial's traffic, so that its flips can hit them.
 
-    If there are any, try each kind of upload first, and return what went wrong.
+    If there are flips, first try each kind of upload without them, and return what went wrong.
     """
     prefix = f"t{next(backend.serials):05}"
     seed = seed_of(backend)

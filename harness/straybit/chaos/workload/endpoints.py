@@ -74,10 +74,10 @@ MAX_REJECTIONS = 10_000
 
 
 class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
-    """A service that speaks S3 at `url`, which leads through the proxy of `link`.
+    """A service that speaks S3 at `url`, which leads through straybit's proxy for `link`.
 
     If `uploads` is false, straybit only uses it when a test asks for that.
-    For `keys` and `verifies`, see `S3`.
+    The class `S3` documents `keys` and `verifies`.
     """
 
     service: str
@@ -90,7 +90,7 @@ class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class _ReportingS3(S3):
-    """An S3 client that reports each upload that the server refuses for its checksum."""
+    """An S3 client that reports each upload that the server refuses for a wrong checksum."""
 
     def __init__(
         self, endpoint: S3Endpoint, mode: Mode, timeout_s: float, report: Callable[[Notice], None]
@@ -122,9 +122,9 @@ class _ReportingS3(S3):
 
 
 def _failed_algorithm(mode: Mode, reply: Reply) -> str:
-    """Return the algorithm that did not match, or "" if that cannot be told.
+    """Return the checksum algorithm for which S3 refused an upload, or "" if that is unknown.
 
-    Servers differ in their codes, so it is only certain if the client has sent a single checksum.
+    Servers differ in their error codes, so it is only certain if the client sent a single checksum.
     """
     if reply.code == BAD_SIGNED_HASH and mode.signed:
         return "sha256"
@@ -135,7 +135,7 @@ def _failed_algorithm(mode: Mode, reply: Reply) -> str:
 
 
 def _find_upstreams(service: str, calls: Collection[tuple[str, str]]) -> list[str]:
-    """Return the other services that one calls, directly or through others."""
+    """Return the other services that a given service calls, directly or through others."""
     reached = {service}
     while further := {callee for caller, callee in calls if caller in reached} - reached:
         reached |= further
@@ -143,7 +143,7 @@ def _find_upstreams(service: str, calls: Collection[tuple[str, str]]) -> list[st
 
 
 class S3Endpoints:
-    """All endpoints of one system, by service. They need not lead to the same store."""
+    """All S3 endpoints of the system under test. They need not lead to the same store."""
 
     def __init__(self, how_to_add: str = "") -> None:
         self.how_to_add = how_to_add
@@ -165,14 +165,15 @@ class S3Endpoints:
         self._store: Store | None = None
 
     def add(self, endpoint: S3Endpoint) -> None:
-        """Add an endpoint, and keep its secret key out of reports."""
+        """Register an S3 endpoint, and keep its secret key out of reports."""
         if endpoint.keys is not None:
             gate.learn("secret_key", endpoint.keys[1])
         self.by_service[endpoint.service] = endpoint
 
     def count_servers(self, calls: Collection[tuple[str, str]], instances: Iterable[str]) -> None:
-        """Set `upstreams`, and `server_count` to the number of instances that a request can reach.
+        """Work out which services, and how many servers, a request to an S3 endpoint can reach.
 
+        The results are stored in `upstreams` and `server_count`.
         `calls` are pairs of caller and callee. `instances` names the service of each instance.
         """
         self.upstreams = {service: _find_upstreams(service, calls) for service in self.by_service}
@@ -181,11 +182,11 @@ class S3Endpoints:
 
     @property
     def automatic(self) -> list[str]:
-        """The services that get uploads in every trial and every probe."""
+        """The S3 services to which straybit uploads objects in every trial and every probe."""
         return [name for name, endpoint in self.by_service.items() if endpoint.uploads]
 
     def endpoint(self, service: str) -> str:
-        """Return the URL that leads to a service through the proxy.
+        """Return the URL that leads to an S3 service through straybit's proxy.
 
         Raises UnsupportedError if no service speaks S3, and FlipIdError for an unknown one.
         """
@@ -201,28 +202,28 @@ class S3Endpoints:
         return {name: endpoint.url for name, endpoint in self.by_service.items()}
 
     def routes(self, mode: Mode) -> dict[str, S3Route]:
-        """Return the route to each service, for clients of one mode."""
+        """Return the link and a client factory for each S3 service, for one checksum mode."""
         return {
             name: S3Route(endpoint.link, partial(self.connect, name, mode), self.server_count)
             for name, endpoint in self.by_service.items()
         }
 
     def connect(self, service: str, mode: Mode, timeout_s: float = REQUEST_TIMEOUT_S) -> S3:
-        """Return a new client, whose rejected uploads appear in `take_rejections`."""
+        """Return a new S3 client for a service, which records uploads refused for a checksum."""
         return _ReportingS3(self.by_service[service], mode, timeout_s, self._rejections.append)
 
     def take_rejections(self) -> Iterator[Notice]:
-        """Yield the uploads that were refused for their checksum since the last call."""
+        """Yield the S3 uploads that were refused for a wrong checksum since the last call."""
         while self._rejections:
             yield self._rejections.popleft()
 
     def probe(self, services: list[str]) -> list[Problem]:
-        """Write and read an object through each service, and return the failures."""
+        """Write and read an object through each S3 service, and return the failures."""
         with self._probing:
             return find_failures({service: self._probe(service) for service in services})
 
     def probe_every_server(self, services: list[str]) -> list[Problem]:
-        """Probe each service with one upload for every server, in case these take turns.
+        """Probe each S3 service with one upload per server, in case a balancer rotates them.
 
         Uploads that alternate with reads would miss a server that refuses only writes,
         as one of MinIO can after a restart, even while it reports that it is ready.
@@ -232,7 +233,10 @@ class S3Endpoints:
             return find_failures({service: probe(service) for service in services})
 
     def servers_in_turn(self, services: Collection[str]) -> int:
-        """Return how many servers each endpoint must reach, if all these endpoints get requests."""
+        """Return how many requests to one S3 endpoint it takes to reach each server behind it.
+
+        This assumes that each of the other given endpoints gets its own requests.
+        """
         return max(1, self.server_count - (len(services) - 1))
 
     def _probe(self, service: str, *, upload_count: int = 1) -> str:
@@ -256,7 +260,7 @@ class S3Endpoints:
         return put_and_get(service, send, upload)
 
     def store(self) -> Store | None:
-        """Return the store for workloads, if any endpoint takes uploads."""
+        """Return a `Store` for workloads on the S3 endpoints, or None if none takes uploads."""
         if self._store is None and (nodes := self.automatic):
             self._used.update(nodes)
             client_of = partial(self._shared_client, is_aside=True)
@@ -268,11 +272,11 @@ class S3Endpoints:
         return self._store
 
     def forget_bucket(self) -> None:
-        """Let the next probe create the bucket again, in case an earlier test has lost it."""
+        """Make the next probe create the S3 bucket again, in case an earlier test has lost it."""
         self._with_bucket.clear()
 
     def key_space(self, service: str, checksum: str, *, prefix: str, seed: int) -> KeySpace:
-        """Return a new key space for uploads through a service.
+        """Return a new prefix of object keys, with its clients, for uploads to an S3 service.
 
         A probe must have created the bucket.
         """
@@ -292,19 +296,19 @@ class S3Endpoints:
         )
 
     def rehearsal(self, service: str, checksum: str) -> KeySpace:
-        """Return a key space for trying uploads, apart from the keys and connections of trials."""
+        """Return separate object keys and S3 connections for trying uploads without a fault."""
         s3 = self._shared_client(service, checksum, is_aside=True)
         prefix = f"unchanged-{next(self._rehearsals)}"
         return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
 
     def plain_client(self, service: str) -> S3:
-        """Return a client that verifies no download, and does not use the connections of trials."""
+        """Return an S3 client that verifies no download, and shares no connection with trials."""
         return self._shared_client(service, "md5", is_aside=True)
 
     def send_baseline(self, count: int) -> None:
-        """Upload without a fault, to show where uploads go and what the servers log about them.
+        """Upload S3 objects without a fault, to see where they go and what servers log.
 
-        This reaches `count` servers that take turns, by request or by connection.
+        This reaches `count` servers behind a balancer that rotates by request or by connection.
         """
         traffic = GeneratedTraffic(time.monotonic)
         for service in self.automatic:
@@ -312,7 +316,7 @@ class S3Endpoints:
                 traffic.send(transfer, TrialStage.BASELINE)
 
     def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
-        """Ask every server for these objects, until one of them does not answer with 404."""
+        """Ask every S3 server for the given objects, and stop at the first reply other than 404."""
         for path, service, _ in itertools.product(paths, self.by_service, range(self.server_count)):
             bucket, _slash, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
             s3 = self.plain_client(service)
@@ -321,7 +325,7 @@ class S3Endpoints:
                 return  # one upload without a verdict decides the trial
 
     def late_uploads_for_s(self) -> float:
-        """Return for how long the upload of a probe that timed out may still be stored."""
+        """Return for how many more seconds S3 may still store a probe's timed-out upload."""
         given_up_at = [
             probe.ended
             for probe in self.probe_log.operations()
@@ -334,7 +338,7 @@ class S3Endpoints:
         return max(0.0, max(given_up_at) + LATE_UPLOAD_S - time.monotonic())
 
     def remove_bucket(self) -> str:
-        """Remove the bucket from every store. Return what was left behind, or an empty string."""
+        """Remove straybit's bucket from every S3 store. Return what was left behind, or ""."""
         retrying = tenacity.Retrying(
             retry=tenacity.retry_if_result(bool),
             wait=tenacity.wait_fixed(REMOVAL_INTERVAL_S),
@@ -354,7 +358,7 @@ class S3Endpoints:
         return failure
 
     def close(self) -> None:
-        """Close the connections of straybit's own clients."""
+        """Close the connections of straybit's own S3 clients."""
         for client, _ in self._probes.values():
             client.close()
         for client in self._shared_clients.values():
@@ -363,9 +367,10 @@ class S3Endpoints:
             self._store.close()
 
     def _shared_client(self, service: str, checksum: str, *, is_aside: bool = False) -> S3:
-        """Return the shared S3 client for a service and a checksum.
+        """Return the shared S3 client for a service and a checksum algorithm.
 
-        With `is_aside`, it has separate connections, since flips may count connections.
+        With `is_aside`, return one with separate connections, since a flip may pick its connection
+        by number.
         """
         name = (service, checksum, is_aside)
         if name not in self._shared_clients:

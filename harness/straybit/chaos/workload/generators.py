@@ -34,7 +34,7 @@ Later steps use any keys, so that the system sees the true rate.
 
 
 class UploadKind(StrEnum):
-    """The kinds of uploads, for which servers tend to have separate code."""
+    """A kind of S3 upload, such as multipart. Servers tend to have separate code for each."""
 
     SMALL = "small upload"
     OVERWRITE = "overwrite"
@@ -44,13 +44,13 @@ class UploadKind(StrEnum):
 
 @dataclass(eq=False)
 class KeySpace:
-    """A set of object keys in one bucket, with the `clients` that lead to its store.
+    """The S3 object keys under one `prefix` of a bucket, and the `clients` that reach them.
 
-    Clients are given by link.
-
+    `clients` maps each link to its client.
     `prefix` must be used only once in the life of the bucket.
-    The bodies do not depend on it, so a replay flips the same bit of the same body.
-    Reading back takes `read_count` reads in a row, and also asks `others`,
+    The objects' bodies do not depend on it, so a replay flips the same bit of the same body.
+
+    Reading an object back takes `read_count` reads in a row, and also uses the clients in `others`,
     which may lead to another store.
     """
 
@@ -70,22 +70,25 @@ class KeySpace:
 
     @property
     def link(self) -> str:
-        """The link of the first client."""
+        """The link through which these S3 objects are sent by default: the first client's."""
         return next(iter(self.clients))
 
     def new_key(self) -> str:
-        """Return a key that was never used."""
+        """Return an S3 object key under this prefix that was never used."""
         return f"{self.prefix}/{next(self._key_numbers)}"
 
     def new_body(self, kind: UploadKind) -> bytes:
-        """Return the body for the next upload of this kind."""
+        """Return the pseudo-random body for the next S3 upload of a given kind."""
         size = LARGE_BYTES if kind is UploadKind.LARGE else OBJECT_BYTES
         return payload(self.seed, "", size, next(self._body_numbers))
 
 
 @dataclass(frozen=True)
 class Transfer:
-    """An upload of some `kind`, or a download if that is None. `link` defaults to the first."""
+    """One planned S3 request: an upload of some `kind`, or a download if that is None.
+
+    `link` defaults to that of the first client in `space`.
+    """
 
     space: KeySpace
     key: str
@@ -100,9 +103,9 @@ Batches = Iterator[Sequence[Transfer]]
 
 
 def small_objects(space: KeySpace, *, up_to: int = 1) -> Batches:
-    """Yield batches that write and read small objects through each client in turn.
+    """Yield batches of requests that write and read small S3 objects, through each client.
 
-    The first batch has one object, the next has two, and so on, as far as `up_to`.
+    The clients take turns. The first batch has one object, the next two, and so on, up to `up_to`.
     """
     for count, link in enumerate(itertools.cycle(space.clients), 1):
         if UploadKind.SMALL in space.left_out:
@@ -114,9 +117,9 @@ def small_objects(space: KeySpace, *, up_to: int = 1) -> Batches:
 
 
 def every_kind(space: KeySpace, server_count: int) -> Iterator[Transfer]:
-    """Yield uploads of every kind, enough to reach each of `server_count` servers.
+    """Yield small, large and multipart S3 uploads, enough to reach `server_count` servers.
 
-    The servers may take turns by request or by connection.
+    A balancer may rotate those servers by request or by connection.
     """
     for _ in range(server_count):
         yield Transfer(space, space.new_key(), UploadKind.SMALL)
@@ -130,10 +133,10 @@ def every_kind(space: KeySpace, server_count: int) -> Iterator[Transfer]:
 
 @dataclass(frozen=True)
 class BalancerAim:
-    """What a faulty balancer changes, and how to reach each server behind it.
+    """Which S3 bodies a simulated faulty balancer corrupts, and how to reach its servers.
 
     There is one server for each link, or `min_servers`, since replicas may share a link.
-    If keys choose the server instead, `server_of` returns the number of a key's server.
+    If an object's key decides the server instead, `server_of` returns the number of a key's server.
     """
 
     flips: Sequence[Flip]
@@ -143,7 +146,7 @@ class BalancerAim:
 
     @cached_property
     def changed(self) -> dict[Direction, ChangedBodies]:
-        """The directions in which bodies are changed."""
+        """For each direction in which S3 bodies are corrupted, the affected links and the rate."""
         bodies = {way: find_changed_bodies(self.flips, way) for way in Direction}
         return {way: changed for way, changed in bodies.items() if changed.links}
 
@@ -153,7 +156,10 @@ class BalancerAim:
         return max(self.min_servers, *(len(changed.links) for changed in self.changed.values()))
 
     def new_keys(self, space: KeySpace, count: int, hit_in: Direction | None) -> list[str]:
-        """Return new keys that go to each server in turn, and that the fault hits in `hit_in`."""
+        """Return `count` new S3 object keys that a balancer sends to each server in turn.
+
+        With `hit_in`, choose only keys whose bodies the fault corrupts in that direction.
+        """
         keys = []
         for server in itertools.islice(itertools.cycle(range(self.server_count)), count):
             key = space.new_key()
@@ -173,9 +179,11 @@ class BalancerAim:
 
 
 def through_balancer(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer], Batches]:
-    """Return the uploads to send before the fault, and the steps during it.
+    """Plan the S3 requests that test a faulty balancer, before its fault and during it.
 
-    Each kind is first sent unchanged, since a rejection proves nothing if that is rejected, too.
+    Return the uploads to send before the fault, and the batches of requests to send during it.
+    Each kind of upload is first sent intact, since rejecting a corrupted one proves nothing if that
+    is rejected, too.
     """
     rehearsal, special = _special_uploads(space, aim) if Direction.UP in aim.changed else ([], [])
     stored = []
@@ -188,10 +196,10 @@ def through_balancer(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
 
 
 def _special_uploads(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer], list[Transfer]]:
-    """Return the overwrites, large and multipart uploads to send before and during the fault.
+    """Return the S3 overwrites, large and multipart uploads to send before and during a fault.
 
-    Those of one kind follow each other, so that servers that take turns all get one.
-    Servers that are chosen by key are taken to be alike, so only one of them gets each kind.
+    Uploads of one kind follow each other, so that each server in a balancer's rotation gets one.
+    Servers that are chosen by key are assumed to be alike, so only one of them gets each kind.
     """
     if aim.changed[Direction.UP].rate < 1:
         space.left_out[UploadKind.MULTIPART] = "a rate selects by path, which the server chooses"
@@ -211,9 +219,9 @@ def _special_uploads(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
 def _balancer_steps(
     space: KeySpace, aim: BalancerAim, *, special: Sequence[Transfer], stored: Sequence[Transfer]
 ) -> Batches:
-    """Yield steps that write and read an object for each server behind a balancer.
+    """Yield batches of S3 requests that write and read an object on each server of a balancer.
 
-    The first step also has the `special` uploads.
+    The first batch also has the `special` uploads, such as multipart ones.
     """
     direction = Direction.UP if Direction.UP in aim.changed else Direction.DOWN
     downloads = [upload.key for upload in stored if upload.kind not in space.left_out]

@@ -25,11 +25,10 @@ MAX_THROUGH_APPLICATION = 200
 
 @contextmanager
 def hurrying(written: Sequence[UniqueValues], lane: Lane, clock: WorkloadClock) -> Iterator[None]:
-    """Write to each store without pauses during the block.
+    """Write to each store as fast as possible during the `with` block, just before a fault.
 
-    Its end waits for no write, since the last ones hang.
-
-    Objects are left alone: their syncs would commit the names of all files before them.
+    Leaving the block waits for no write, since the last ones hang.
+    Object stores are skipped: their syncs would also make the names of all earlier files durable.
     """
     has_ended = clock.event()
     try:

@@ -17,7 +17,7 @@ POLL_INTERVAL_S = 0.02
 
 @dataclass(frozen=True)
 class Attempt:
-    """An operation through `node`. `error` is empty if it has worked."""
+    """The result of trying one request through `node`. `error` is empty if it has worked."""
 
     node: str
     error: str = ""
@@ -32,7 +32,10 @@ It may return those of the steady traffic, and send nothing.
 
 @dataclass(frozen=True)
 class Duty:
-    """A kind of operation that must work through one of `nodes`, and all `required` ones."""
+    """A requirement that a kind of request, such as a write, works on a store.
+
+    It must work through at least one of `nodes`, and through each of the `required` ones.
+    """
 
     kind: Kind
     nodes: Sequence[str]
@@ -47,7 +50,7 @@ class Duty:
 
 
 class KindProbe:
-    """A probe that tries one kind of operation until it works, or fails too often."""
+    """A probe that repeats one kind of request to a store until it works or fails too often."""
 
     def __init__(self, duty: Duty, clock: Time) -> None:
         self._duty = duty
@@ -56,13 +59,13 @@ class KindProbe:
 
     @property
     def accepting(self) -> list[str]:
-        """The nodes through which the operation has worked."""
+        """The nodes through which the probed request has worked."""
         nodes = {attempt.node for attempt in self._attempts if not attempt.error}
         return [node for node in self._duty.nodes if node in nodes]
 
     @property
     def problems(self) -> list[Problem]:
-        """A problem for each way in which the operation does not work where it must."""
+        """A problem for each node, or for the store, where the probed request wrongly fails."""
         kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)
         failure = partial(Problem, ProblemKind.FAILED_REQUEST, store=self._duty.store)
@@ -91,7 +94,10 @@ class KindProbe:
 
 
 def find_unmet(duties: Iterable[Duty], clock: Time) -> list[Problem]:
-    """Return the problems of the first duty that is not met. Later ones may depend on it."""
+    """Probe each kind of request that must work; return the problems of the first that fails.
+
+    It stops there, since the later kinds may depend on that one.
+    """
     for duty in duties:
         if problems := KindProbe(duty, clock).problems:
             return problems
@@ -99,5 +105,5 @@ def find_unmet(duties: Iterable[Duty], clock: Time) -> list[Problem]:
 
 
 def describe_unmet(duties: Iterable[Duty], clock: Time) -> tuple[str, ...]:
-    """Return a line for each problem of `find_unmet`."""
+    """Probe each kind of request that must work, and describe why the first failing one fails."""
     return sentences(find_unmet(duties, clock))

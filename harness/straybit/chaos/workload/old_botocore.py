@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def has_checksum_settings() -> bool:
-    """Return whether the installed botocore has the settings of version 1.36."""
+    """Return whether the installed botocore has the checksum settings added in version 1.36."""
     from botocore.config import Config  # noqa: PLC0415 - takes long, and only a workload needs it
 
     return "request_checksum_calculation" in Config.OPTION_DEFAULTS

@@ -15,17 +15,17 @@ U = TypeVar("U")
 
 
 class Signal(Protocol):
-    """An event that happens once, such as `threading.Event`."""
+    """A flag that is set once and that threads can wait for, like `threading.Event`."""
 
     def set(self) -> None:
-        """Set the event."""
+        """Set the event, which wakes all threads that wait for it."""
 
     def wait(self, timeout: float) -> bool:
         """Wait for the event for at most `timeout` seconds, and return whether it has happened."""
 
 
 class WorkerPool(Protocol):
-    """Workers that run at the same time."""
+    """A pool of workers, such as threads, that run functions concurrently."""
 
     def submit(self, work: Callable[[], object]) -> None:
         """Run `work` as soon as a worker is free."""
@@ -37,28 +37,28 @@ class WorkerPool(Protocol):
         """
 
     def close(self) -> None:
-        """Wait for running work."""
+        """Close the pool of workers, and wait until its running work has finished."""
 
 
 class Scheduler(Protocol):
-    """The part of a cluster's clock that runs concurrent work."""
+    """A clock, real or simulated, that also provides events and workers for concurrent work."""
 
     def now(self) -> float:
         """Return the monotonic time in seconds."""
 
     def event(self) -> Signal:
-        """Return a new event."""
+        """Return a new event that workers can set and wait for, like `threading.Event`."""
 
     def workers(self, size: int, name: str) -> WorkerPool:
-        """Return `size` new workers."""
+        """Return a new pool of `size` workers that run functions concurrently."""
 
 
 class WorkloadClock(Time, Scheduler, Protocol):
-    """A system's clock, which also runs concurrent work."""
+    """The real or simulated clock that workloads use to wait and to run concurrent work."""
 
 
 class Lane:
-    """Runs up to `limit` operations at a time. Only one thread may start them."""
+    """Runs up to `limit` requests at a time in the background. Only one thread may start them."""
 
     def __init__(self, workers: WorkerPool, limit: int) -> None:
         self._workers = workers
@@ -67,11 +67,11 @@ class Lane:
 
     @property
     def in_flight(self) -> tuple[float, ...]:
-        """The start time of each operation that is in progress."""
+        """The start time of each background request that is still in progress."""
         return tuple(self._in_flight)
 
     def start(self, operate: Callable[[], object], now: float) -> bool:
-        """Begin an operation, or return False if the lane is full."""
+        """Start a request in the background, or return False if too many are in progress."""
         if len(self._in_flight) >= self._limit:
             return False
         self._in_flight.append(now)
@@ -86,9 +86,9 @@ class Lane:
 
 
 class Pacer:
-    """A scheduler of the clients of all workloads.
+    """Runs the clients of all workloads in the background.
 
-    Each takes turns, and says when its next one is due.
+    Each client is called repeatedly, and returns how long to wait before its next call.
     """
 
     def __init__(self, clock: Scheduler) -> None:
@@ -97,11 +97,17 @@ class Pacer:
         self._pools = ExitStack()
 
     def lane(self, limit: int) -> Lane:
-        """Return a new lane. Create it before the client that uses it."""
+        """Return a `Lane`, which runs up to `limit` requests at a time in the background.
+
+        Create it before the client that uses it.
+        """
         return Lane(self._open_workers(limit, "straybit-load"), limit)
 
     def every(self, interval_s: float, tick: Callable[[int], None], *, after_s: float = 0) -> None:
-        """Call `tick` with 0, 1, 2 and so on. A late call does not delay the following ones."""
+        """Call `tick` in the background every `interval_s` seconds, with 0, 1, 2 and so on.
+
+        A late call does not delay the following ones.
+        """
         numbers = itertools.count()
         due = self._clock.now() + after_s
 
@@ -114,7 +120,7 @@ class Pacer:
         self.repeat(take_turn, after_s=after_s)
 
     def repeat(self, work: Callable[[], float], *, after_s: float) -> None:
-        """Call `work` again and again. It returns how long to wait before the next call."""
+        """Call `work` repeatedly in the background. It returns the pause before its next call."""
 
         def loop() -> None:
             pause_s = after_s
@@ -124,11 +130,14 @@ class Pacer:
         self._open_workers(1, "straybit-client").submit(loop)
 
     def hold(self, resource: AbstractContextManager[T]) -> T:
-        """Enter a context that ends with `close`, after all work that is added later."""
+        """Enter a context manager, and keep it open until this scheduler is closed.
+
+        It exits only after all work that is added later has ended.
+        """
         return self._pools.enter_context(resource)
 
     def close(self) -> None:
-        """Begin no more operations, and wait for those in progress."""
+        """Stop starting background requests, and wait for those in progress."""
         self._stop.set()
         self._pools.close()
 

@@ -24,7 +24,7 @@ Send = Callable[[S3Request], Reply]
 
 
 def probe_objects(service: str, bucket: str, *, key_count: int = 1) -> Iterator[S3Request]:
-    """Yield uploads of new values to `key_count` keys in turn."""
+    """Yield endless S3 uploads of new values for a probe, cycling through `key_count` keys."""
     keys = [service, *(f"{service}-{number}" for number in range(1, key_count))]
     for number, key in enumerate(itertools.cycle(keys)):
         yield S3Request("PUT", bucket, key, payload(number, service, PROBE_BYTES))
@@ -39,7 +39,7 @@ def ensure_bucket(service: str, send: Send, bucket: str) -> str:
 
 
 def making_room(send: Send, quota: Quota, connection: KeyConnection) -> Send:
-    """Return a function that sends an upload again if the quota can make room for it."""
+    """Wrap a function that sends S3 requests, so that it frees space and retries when full."""
 
     def send_within_quota(request: S3Request) -> Reply:
         if request.body is None:
@@ -58,13 +58,13 @@ def making_room(send: Send, quota: Quota, connection: KeyConnection) -> Send:
 
 
 def put(service: str, send: Send, upload: S3Request) -> str:
-    """Send an upload. Return what went wrong, or an empty string."""
+    """Upload an S3 object for a probe. Return what went wrong, or an empty string."""
     stored = send(upload)
     return "" if stored.ok else f"put through {service} failed: {describe_reply(stored)}"
 
 
 def put_and_get(service: str, send: Send, upload: S3Request) -> str:
-    """Send an upload, and read its object. Return what went wrong, or an empty string."""
+    """Upload an S3 object and read it back. Return what went wrong, or an empty string."""
     if failure := put(service, send, upload):
         return failure
     fetched = send(S3Request("GET", upload.bucket, upload.key))
@@ -76,6 +76,6 @@ def put_and_get(service: str, send: Send, upload: S3Request) -> str:
 
 
 def find_failures(results: Mapping[str, str]) -> list[Problem]:
-    """Return a problem for each service whose probe has returned what went wrong."""
+    """Convert each service's error message from a probe into a `Problem`, skipping empty ones."""
     failures = {service: line for service, line in results.items() if line}
     return [Problem(ProblemKind.FAILED_REQUEST, line, node) for node, line in failures.items()]

@@ -35,9 +35,10 @@ At the full pace, a storm on MinIO spent most of its time reading.
 
 
 class NotReadyError(Exception):
-    """Raised when a store does not keep the first data of a workload.
+    """Raised if a store does not keep the data that a workload writes before any fault.
 
-    `is_loss` means that it has lost some, and `is_lag` that one of its replicas does not get it.
+    `is_loss` means that the store has lost some of that data, and `is_lag` that one of its replicas
+    does not get it.
     """
 
     def __init__(self, problem: str, *, is_loss: bool = False, is_lag: bool = False) -> None:
@@ -48,7 +49,7 @@ class NotReadyError(Exception):
 
 @dataclass(frozen=True, kw_only=True)
 class Opening:
-    """The circumstances in which a workload is opened on its store."""
+    """The settings with which a workload writes its first data to a store, before any fault."""
 
     clock: WorkloadClock
     timeout_s: float
@@ -61,7 +62,7 @@ class Opening:
 
 @dataclass(frozen=True, kw_only=True)
 class Conditions:
-    """The limits and callbacks that control a workload's steady traffic."""
+    """The limits and callbacks that control a workload's background requests."""
 
     must_wait: Callable[[], bool] = lambda: False
     """A function that says whether a request could take a fault meant for another one."""
@@ -77,13 +78,13 @@ class Conditions:
 
     @property
     def lightness(self) -> int:
-        """The factor by which data that is costly to read back is written more slowly."""
+        """The factor by which a storm slows down writes that are costly to read back."""
         return 1 if self.storm_s is None else LIGHT_FACTOR
 
 
 @dataclass(frozen=True, kw_only=True)
 class NextRound:
-    """The parameters of a storm's next round, after its first one."""
+    """The settings that a workload gets for each round of a storm after the first."""
 
     dice: random.Random
     timeout_s: float
@@ -97,7 +98,10 @@ class NextRound:
 
 @dataclass(frozen=True, kw_only=True)
 class Audit:
-    """The conditions of an audit, which reads all data after the recovery begun at `since`."""
+    """The settings for an *audit*: reading all of a workload's data back after a recovery.
+
+    `since` is the time at which that recovery began.
+    """
 
     since: float
     down: Collection[str] = ()
@@ -111,7 +115,7 @@ class Audit:
 
 @dataclass(frozen=True, kw_only=True)
 class Owed:
-    """The result of one pass of an audit: what is still missing, and whether to go on."""
+    """What is still missing after one read-back of a workload's data, and whether to retry."""
 
     lag: Sequence[Problem] = ()
     """Each sign that the system has not recovered yet."""
@@ -124,10 +128,11 @@ class Owed:
 
 
 class Workload(ABC):
-    """The base class of workloads: one model of data on one store, in a trial or storm.
+    """The base class of workloads, each of which writes one kind of data to one store.
 
-    It chooses requests and logs them. Its checker, a `DataFindings`, judges that log.
-    What only some faults or probes need is in the subclasses of `capabilities.py`.
+    A workload serves one trial or storm.
+    It chooses requests and logs them, and its checker, a `DataFindings`, judges that log.
+    What only some faults or probes need is in the subclasses in `capabilities.py`.
     """
 
     name: ClassVar[str | None] = None
@@ -153,16 +158,22 @@ class Workload(ABC):
 
     @classmethod
     def is_doubtful(cls, store: Store) -> bool:
-        """Return whether only an attempt can tell if a store really supports this workload."""
+        """Return whether a workload must be tried to find out if a store supports it."""
         return False
 
     @classmethod
     @abstractmethod
     def open(cls, store: Store, opening: Opening) -> Sequence[Self]:
-        """Store the first data. Raises NotReadyError, and TargetError for a wrong description."""
+        """Write a workload's first data to a store, and return the workloads that will use it.
+
+        Raises NotReadyError, and TargetError for a wrong description.
+        """
 
     def resumed(self) -> Self | None:
-        """Return a workload that takes over the intact data, on a system that is broken already."""
+        """Return a workload that reuses this one's intact data, for a system already broken.
+
+        Return None if this kind of workload cannot do that.
+        """
         return None
 
     @abstractmethod
@@ -173,13 +184,16 @@ class Workload(ABC):
 
     @abstractmethod
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """Send steady traffic until `pacer` is closed."""
+        """Send the workload's requests in the background, until `pacer` is closed."""
 
     def stop(self) -> None:  # noqa: B027 - optional
-        """End the work that goes on without the pacer, which an audit still needed."""
+        """Stop the background work that the final read-back still needed, such as consumers."""
 
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
-        """Return whether the steady writes may go on. If not, the layout says why."""
+        """Return whether a workload may keep writing, given its limit and the store's quota.
+
+        If not, record the reason for the report.
+        """
         layout = self.layout
         is_full = self.store.quota.times_full > self._times_full
         if not layout.why_stopped and (is_full or write_count >= max_writes):
@@ -191,46 +205,51 @@ class Workload(ABC):
     # -- after them --------------------------------------------------------------------------------
 
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the kinds of operation that must work again once all probes pass.
+        """Return the kinds of request that a store must take again once all probes pass.
 
-        An operation of the steady traffic counts, too, if it began at `shown_since` or later.
+        A successful background request of the workload also proves that, if it began at
+        `shown_since` or later.
         """
         return ()
 
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
-        """Begin an audit: decide which data the store must show, and prepare for `read_owed`."""
+        """Prepare to read a workload's data back after a recovery; decide what must exist."""
 
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the data that the audit has not seen yet.
+        """Read the data that is still unconfirmed after a recovery, and return what is missing.
 
-        `is_late` means that the budget is used up.
+        `is_late` means that the recovery budget is used up.
         """
 
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
-        """Return probes for after the trial, each of which must pass at some time, in order."""
+        """Return probes that check after a trial that the workload's store still works.
+
+        Each must pass at some time, in order.
+        """
         return [partial(describe_unmet, self.last_duties(), self.clock)]
 
     # -- in a storm --------------------------------------------------------------------------------
 
     def next_round(self, round_: NextRound) -> None:
-        """Begin a new log and a new layout, while the traffic goes on. Raises NotReadyError.
+        """Start a new request log for a storm's next round, while the workload keeps running.
 
-        The round owes what no audit has covered, and some or all of the earlier data.
+        The new round must check all data that no round has read back yet, and some or all of the
+        earlier data. Raises NotReadyError.
         """
         self._times_full = self.store.quota.times_full
 
     @property
     @abstractmethod
     def has_unread(self) -> bool:
-        """Whether some data of earlier rounds has yet to be read in a storm's last round."""
+        """Whether a storm's final round has yet to read back some data of earlier rounds."""
 
 
 def layout_for_next_round(layout: L, *, first_event: int) -> L:
-    """Return a copy of a layout for the next round, without the last round's results.
+    """Copy the record of how a workload uses a store, for a storm's next round.
 
-    The history of the previous round keeps the original.
+    The copy lacks the last round's results. That round's history keeps the original.
     """
     return msgspec.structs.replace(
         layout,
@@ -253,7 +272,11 @@ def layout_for_next_round(layout: L, *, first_event: int) -> L:
 def on_each(
     work: Callable[[T], U], items: Sequence[T], clock: WorkloadClock, *, in_turn: bool = False
 ) -> list[U]:
-    """Work on all items at once, or `in_turn` if requests could upset a rotation of servers."""
+    """Call `work` for all items concurrently, and return the results in order.
+
+    With `in_turn`, call it for one after the other, so that parallel requests do not disturb a
+    balancer's rotation of servers.
+    """
     if in_turn or len(items) <= 1:
         return list(map(work, items))
     with closing(clock.workers(len(items), "straybit-workload")) as workers:

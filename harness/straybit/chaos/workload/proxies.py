@@ -18,11 +18,10 @@ RETRY_INTERVAL_S = 0.3
 
 
 def admit_proxies(values: UniqueValues, *, timeout_s: float, cut_off: Collection[str]) -> None:
-    """Add the proxies that take writes to the workload's layout.
+    """Make a workload also write through each of the user's proxies that takes writes.
 
-    Raises NotReadyError if one never has.
-
-    One that an earlier fault has broken is left out, so that the store can still be tested.
+    Raises NotReadyError if a proxy has never taken one.
+    A proxy that an earlier fault has broken is left out, so that the store can still be tested.
     """
     store = values.store
     for proxy in store.proxies:
@@ -50,10 +49,10 @@ def _find_obstacle(values: UniqueValues, proxy: UsersProxy) -> list[str]:
 
 
 def _why_elsewhere(values: UniqueValues, proxy: str) -> str:
-    """Return why a proxy seems to lead to another store, or an empty string.
+    """Return why a user's proxy seems to lead to another store than the tested one, or "".
 
-    A write would create a table in any store, so this reads first. A message needs a topic that
-    only our store has.
+    A write would create a table in any store, so this reads first.
+    A broker needs no such check, since a message needs a topic that only the tested one has.
     """
     try:
         with values.store.connection(proxy) as connection:
@@ -65,16 +64,16 @@ def _why_elsewhere(values: UniqueValues, proxy: str) -> str:
 
 
 def _write_round(values: UniqueValues, proxy: str, stage: TrialStage) -> Iterator[str]:
-    """Write several times through a proxy, and yield the error of each write.
+    """Write several times through a user's proxy, and yield each write's error, or "".
 
-    The writes meet every node, if those take turns.
+    There are enough writes to reach every node, if the proxy rotates them.
     """
     for _ in range(len(values.store.nodes) + 1):
         yield values.write(proxy, stage).error
 
 
 def find_refusal(values: UniqueValues, proxy: str) -> list[Problem]:
-    """Return a problem unless all of several writes through a proxy succeed."""
+    """Write several times through a user's proxy, and return a problem if any write fails."""
     error = next(filter(None, _write_round(values, proxy, TrialStage.FAULT)), "")
     sentence = f"writes through {proxy} fail: {error}"
     return [Problem(ProblemKind.FAILED_REQUEST, sentence, proxy)] if error else []

@@ -44,12 +44,12 @@ _EVENTS = itertools.count(1)
 
 
 def next_event() -> int:
-    """Return a number that is higher than that of every earlier event in any log."""
+    """Return the next number of the global counter that orders the events in all request logs."""
     return next(_EVENTS)
 
 
 class OperationLog:
-    """A log of operations, including those that are still open. Thread-safe.
+    """A log of the requests to a store, including those still in progress. Thread-safe.
 
     With a `limit`, it keeps only that many of the latest ones.
     """
@@ -63,12 +63,12 @@ class OperationLog:
         self._lock = threading.RLock()
 
     def operations(self, *, after: int = 0) -> list[Operation]:
-        """Return the operations that were invoked after an event."""
+        """Return the logged requests, or only those that began `after` a given event number."""
         with self._lock:
             return [logged for invoked, logged in self._operations.items() if invoked > after]
 
     def add(self, operation: Operation) -> Operation:
-        """Add an operation, or replace an earlier version of it."""
+        """Add a request to the log, or replace its earlier entry."""
         with self._lock:
             self._operations[operation.invoked] = operation
             if len(self._operations) > self._limit:
@@ -76,9 +76,10 @@ class OperationLog:
         return operation
 
     def retain(self, is_needed: Callable[[Operation], bool]) -> None:
-        """Keep only the operations that are needed.
+        """Drop the logged requests for which `is_needed` returns false.
 
-        The next List through each node is logged whole.
+        The next read of many keys through each node is then logged in full, and not as a
+        difference.
         """
         with self._lock:
             needed = filter(is_needed, self._operations.values())
@@ -88,7 +89,11 @@ class OperationLog:
     def complete(
         self, operation: Operation, values: Mapping[str, bytes | None] | None = None
     ) -> Operation:
-        """Add an operation that has ended. Of a List's `values`, keep those that have changed."""
+        """Log that a request has ended.
+
+        Of the `values` from a read of many keys, log only those changed since the node's last such
+        read.
+        """
         with self._lock:
             listed = operation.listed if values is None else self._changes(operation, values)
             return self.add(
@@ -96,7 +101,7 @@ class OperationLog:
             )
 
     def new_repeats(self, node: str, counts: Mapping[str, int]) -> dict[str, int]:
-        """Return the keys that a node has now shown more than once, and more often than before."""
+        """Return the keys that one read showed more than once, and more often than before."""
         with self._lock:
             repeats = {}
             for key in self._written.intersection(counts):
@@ -105,12 +110,12 @@ class OperationLog:
             return dict(sorted(repeats.items()))
 
     def count_repeats_of(self, key: str) -> None:
-        """Let `new_repeats` count how often reads show this key."""
+        """Start watching a written key for duplicates in the results of reads."""
         with self._lock:
             self._written.add(key)
 
     def stop_counting(self, keys: Iterable[str]) -> None:
-        """Leave these keys out of `new_repeats` from now on."""
+        """Stop watching the given keys for duplicates in the results of reads."""
         with self._lock:
             self._written.difference_update(keys)
 
@@ -128,7 +133,10 @@ class OperationLog:
 
 @dataclass(frozen=True)
 class Recorder:
-    """A logger of requests, which copies its own fields into each `Operation`."""
+    """Sends requests to a store, and logs each with its result.
+
+    Its own fields, such as `node` and `stage`, are copied into each logged `Operation`.
+    """
 
     log: OperationLog
     now: Callable[[], float]
@@ -141,22 +149,22 @@ class Recorder:
     reading: int = 0
 
     def during(self, stage: TrialStage) -> Recorder:
-        """Return a recorder like this one, for another stage of the trial."""
+        """Return a copy of this request logger that labels requests with another trial phase."""
         return replace(self, stage=stage)
 
     def for_reading(self) -> Recorder:
-        """Return a recorder whose reads all belong to one new reading."""
+        """Return a copy of this request logger that labels its reads as one new group."""
         return replace(self, reading=next_event())
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
-        """Log a write of one key with a client's `write`, and raise its errors."""
+        """Write one key with a client's `write` function, log that, and raise any error."""
         self.log.count_repeats_of(key)
         self.call(Put(key, sys.intern(digest_of(value))), partial(write, key, value))
 
     def write_many(
         self, values: Mapping[str, bytes], write: Callable[[Mapping[str, bytes]], None]
     ) -> None:
-        """Log one request as a write of each key, and raise its errors."""
+        """Write many keys with one request, log a write for each key, and raise any error."""
         puts = (Put(key, sys.intern(digest_of(value))) for key, value in values.items())
         operations = list(map(self._invoke, puts))
         with self._logging_errors(*operations):
@@ -165,14 +173,14 @@ class Recorder:
             self.log.complete(self._ended(operation, Status.OK))
 
     def call(self, request: Request, send: Callable[[], object]) -> None:
-        """Log the write that `send` sends, and raise its errors."""
+        """Call `send` to make a write request, log it with its result, and raise any error."""
         operation = self._invoke(request)
         with self._logging_errors(operation):
             send()
         self.log.complete(self._ended(operation, Status.OK))
 
     def get(self, key: str, get: Callable[[], str | None]) -> str | None:
-        """Log a read of one key, and raise its errors. `get` returns what is to be logged."""
+        """Read one key by calling `get`, log what that returns, and raise any error."""
         operation = self._invoke(Get(key))
         with self._logging_errors(operation):
             result = get()
@@ -182,7 +190,7 @@ class Recorder:
     def list_whole(
         self, keys: Iterable[str], send: Callable[[], dict[str, str | None]]
     ) -> Mapping[str, str | None]:
-        """Log a listing of a few keys with all that it shows, and raise its errors."""
+        """List a few keys by calling `send`, log the complete result, and raise any error."""
         operation = self._invoke(List(tuple(keys)))
         with self._logging_errors(operation):
             listed = send()
@@ -195,7 +203,7 @@ class Recorder:
         keys: Collection[str],
         read: Callable[[Collection[str]], Mapping[str, bytes]],
     ) -> Mapping[str, bytes]:
-        """Log a read of many keys with a client's `read`, and raise its errors."""
+        """Read many keys with a client's `read` function, log that, and raise any error."""
         operation = self._invoke(request)
         with self._logging_errors(operation):
             values = read(keys)
@@ -212,7 +220,10 @@ class Recorder:
     def record(
         self, request: S3Request, send: Callable[[], Reply], *, failed_upload: bytes = b""
     ) -> Reply:
-        """Log the S3 request that `send` sends. A read is compared with any `failed_upload`."""
+        """Call `send` to make an S3 request, log it, and return the reply.
+
+        For a read, also log in which bytes the body differs from any `failed_upload`.
+        """
         operation = self._invoke(_as_logged(request), bucket=request.bucket)
         with self._logging_errors(operation):
             reply = send()
@@ -234,7 +245,10 @@ class Recorder:
         *,
         sent: Sequence[LoggedMessage] = (),
     ) -> Operation:
-        """Log a request to a broker, and raise its errors. `ask` gives `messages` and `is_end`."""
+        """Call `ask` to make a request to a broker, log it, and raise any error.
+
+        `ask` returns the messages, and whether the broker said that no more follow.
+        """
         operation = self._invoke(request, messages=tuple(sent))
         with self._logging_errors(operation):
             messages, is_end = ask()
@@ -244,7 +258,7 @@ class Recorder:
         )
 
     def transact(self, request: Transact, send: Callable[[], Committed]) -> Operation:
-        """Log a transaction, and raise its errors."""
+        """Call `send` to run a transaction, log it with its result, and raise any error."""
         operation = self._invoke(request)
         with self._logging_errors(operation):
             lists, is_from_replica = send()
@@ -287,7 +301,7 @@ class Recorder:
 
     @contextmanager
     def _logging_errors(self, *operations: Operation) -> Iterator[None]:
-        """Log any error of the block as the result of these operations, and raise it.
+        """Log any exception in the `with` block as the result of these requests, and re-raise.
 
         An ordinary error does not prove that a request had no effect: it may have been sent.
         """

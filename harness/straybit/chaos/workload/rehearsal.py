@@ -14,14 +14,14 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class ShownValues(NamedTuple):
-    """A new value that each node's copy has shown, if any, and what went wrong."""
+    """A new value that each node returned from its own replica in a test write, and any error."""
 
     by_node: Mapping[str, bytes]
     problem: str = ""
 
 
 class Rehearsal(ABC):
-    """Writes a little of a workload's data without any fault. No checker judges it."""
+    """Tries out a store before any trial, by writing a little data that no checker judges."""
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self._store = store
@@ -29,15 +29,21 @@ class Rehearsal(ABC):
 
     @abstractmethod
     def survey(self) -> None:
-        """Find out which nodes get which writes. Raises TargetError if the store does not work."""
+        """Find out which of a store's nodes are replicas, and which hold shards.
+
+        Raises TargetError if the store does not work.
+        """
 
     @abstractmethod
     def show_values(self, timeout_s: float) -> ShownValues:
-        """Write until each node shows a new value, and return those values.
+        """Write to a store until each node returns a new value, and return those values.
 
         Followers may refuse the writes.
         """
 
     @abstractmethod
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
-        """Write some data, and return whether it is gone after an action. Raises TargetError."""
+        """Write data to a store, call `action`, and return whether that has erased the data.
+
+        Raises TargetError.
+        """

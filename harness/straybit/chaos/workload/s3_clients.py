@@ -54,9 +54,10 @@ could not even parse the request, or if a balancer found no server.
 
 
 class Mode(msgspec.Struct, frozen=True):
-    """A kind of client. `checksum` names the headers that protect the body, if any.
+    """A configuration of an S3 client that decides which checksums it sends.
 
-    `algorithm` is what it announces at the start of a multipart upload.
+    `checksum` names the headers that protect the body, if any.
+    `algorithm` is the one that the client announces at the start of a multipart upload.
     """
 
     name: str
@@ -109,7 +110,10 @@ MODES: dict[str, Mode] = {
 
 
 def _crc32c(body: bytes) -> dict[str, Any]:
-    """Return the argument with the CRC32C of a body, which botocore needs awscrt to compute."""
+    """Return the boto3 argument that sends the CRC32C checksum of an upload's body.
+
+    botocore could compute that itself only with the package awscrt.
+    """
     crc = google_crc32c.value(body).to_bytes(4, "big")
     return {"ChecksumCRC32C": base64.b64encode(crc).decode()}
 
@@ -132,9 +136,9 @@ By default, boto3 sends a CRC32 and signs a SHA-256.
 
 
 def checksum_name(checksum: str | None) -> str:
-    """Return the key in `CHECKSUMS` for a name in any case; None means no checksum.
+    """Normalize the name of an S3 checksum algorithm, such as `CRC32`; None means `none`.
 
-    Raises ValueError.
+    The result is a key in `CHECKSUMS`. Raises ValueError for an unknown name.
     """
     name = "none" if checksum is None else str(checksum).lower().replace("-", "")
     if name not in CHECKSUMS:
@@ -143,7 +147,10 @@ def checksum_name(checksum: str | None) -> str:
 
 
 def explain_unsent(check: str, checksum: str) -> str:
-    """Return advice if `check` is an algorithm that clients with `checksum` don't send."""
+    """Return advice if a test expects a checksum algorithm that its S3 clients don't send.
+
+    `check` is the expected algorithm, and `checksum` the clients' setting.
+    """
     in_use = ("crc32", "sha256") if checksum == DEFAULT_CHECKSUM else (checksum,)
     if check not in CHECKSUMS or check in in_use:
         return ""
@@ -151,7 +158,7 @@ def explain_unsent(check: str, checksum: str) -> str:
 
 
 class Reply(msgspec.Struct, frozen=True):
-    """A client's result: `ok`, or an HTTP status (0: no reply) and a code.
+    """The result of an S3 request: `ok`, or an HTTP status (0 if no reply) and error code.
 
     `noticed_by` names the client-side check that rejected the reply, if any.
     """
@@ -165,7 +172,11 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def refusal(self) -> str:
-        """The client's own failed check, or the server's error as `http:STATUS:CODE`, if any."""
+        """Why an S3 request was rejected, or an empty string.
+
+        That is the name of the client's own failed check, or the server's error as
+        `http:STATUS:CODE`.
+        """
         if self.noticed_by:
             return self.noticed_by
         if self.ok or not self.status:
@@ -174,7 +185,7 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def error(self) -> str:
-        """What went wrong, such as `503 SlowDown`."""
+        """A short text on why an S3 request failed, such as `503 SlowDown`."""
         if self.is_cut_short:
             return "the reply was cut short"
         if self.is_lost:
@@ -193,7 +204,7 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def is_denied(self) -> bool:
-        """Whether the server does not allow the request, as for a lack of rights or of room."""
+        """Whether the S3 server denied the request, as for a lack of rights or of space."""
         if self.is_bad_checksum or self.status in (404, 408, 429):  # missing, slow or too frequent
             return False
         return 400 <= self.status < 500 or self.status == 507
@@ -205,12 +216,15 @@ class Reply(msgspec.Struct, frozen=True):
 
     @property
     def is_lost(self) -> bool:
-        """Whether no reply came, and the client does not know why."""
+        """Whether an S3 request got no reply, and no check of the client explains why."""
         return not (self.status or self.noticed_by)
 
 
 class S3Request(msgspec.Struct, frozen=True):
-    """One request of an S3 client. `key` is empty for a bucket, and `body` is None for a file."""
+    """One request of an S3 client.
+
+    `key` is empty if the request is about a bucket. `body` is None if a file is uploaded.
+    """
 
     method: str
     bucket: str
@@ -220,13 +234,16 @@ class S3Request(msgspec.Struct, frozen=True):
 
     @property
     def path(self) -> str:
-        """The path as it is sent, and as receipts name it."""
+        """The URL path of an S3 request, as it is sent and as a fault's receipt shows it."""
         return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
 
 
 @dataclass(frozen=True, repr=False)
 class S3Address:
-    """How to reach an endpoint. `S3` describes the members."""
+    """The URL, credentials and other settings for reaching an S3 endpoint.
+
+    The class `S3` documents the fields.
+    """
 
     endpoint: str
     keys: tuple[str, str] | None
@@ -236,7 +253,7 @@ class S3Address:
 
 
 class S3:
-    """One boto3 client in one mode against one endpoint; thread-safe.
+    """A boto3 client for one S3 endpoint, which sends a chosen set of checksums. Thread-safe.
 
     `deadline_s` limits both the wait for a connection and each wait for data.
     `keys` are the access key and the secret key. With None, requests are not signed.
@@ -282,7 +299,7 @@ class S3:
         )
 
     def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
-        """PUT an object in this client's mode. Text is sent as UTF-8.
+        """Upload an S3 object with this client's checksums. Text is sent as UTF-8.
 
         Raises TypeError for a body that cannot be sent.
         """
@@ -323,7 +340,10 @@ class S3:
         return reply
 
     def get(self, bucket: str, key: str) -> Reply:
-        """GET an object completely. If its checksum is wrong, `noticed_by` is `client:checksum`."""
+        """Download a whole S3 object, and return the reply.
+
+        If the object's checksum is wrong, the reply's `noticed_by` is `client:checksum`.
+        """
 
         def call() -> dict[str, Any]:
             response = self._client.get_object(Bucket=bucket, Key=key)
@@ -449,7 +469,7 @@ def _session(keys: tuple[str, str]) -> Session:
 class S3Route:
     """The link and the client through which one S3 endpoint is reached.
 
-    It takes `read_count` reads in a row to reach every server behind it.
+    It takes `read_count` reads in a row to reach every server behind that endpoint.
     """
 
     link: str

@@ -22,9 +22,9 @@ _ORIGIN: ContextVar[Origin] = ContextVar("origin", default=Origin.TEST)
 
 @contextmanager
 def not_the_tests_own() -> Iterator[None]:
-    """Log this thread's requests as probes during the block.
+    """Log this thread's S3 requests during the `with` block as a probe's, not as the test's.
 
-    A user's probe or traffic reports its own results.
+    They then get no verdict, since a user's probe or traffic reports its own results.
     """
     token = _ORIGIN.set(Origin.PROBE)
     try:
@@ -34,7 +34,10 @@ def not_the_tests_own() -> Iterator[None]:
 
 
 class ClientTap:
-    """Passes the requests of one test to the recorder. Its clients may run in several threads."""
+    """Logs the S3 requests that one test sends, so that trials can judge their results.
+
+    The test's clients may run in several threads.
+    """
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.log = OperationLog()
@@ -46,7 +49,7 @@ class ClientTap:
         self._forgotten_until: dict[str, int] = {}
 
     def send(self, service: str, request: S3Request, send: Callable[[], Reply]) -> Reply:
-        """Send a request through one of the `routes`."""
+        """Send one of the test's S3 requests to a service, log it, and return the reply."""
         origin = _ORIGIN.get()
         reply = self._recorder(service, origin).record(request, send)
         if request.method != "GET" and request.key and origin is Origin.TEST:
@@ -55,9 +58,9 @@ class ClientTap:
         return reply
 
     def baseline(self, *, until: int) -> list[Operation]:
-        """Return the test's requests before an event, marked as baseline.
+        """Return the test's S3 requests from before a trial, marked as part of its baseline.
 
-        A trial only needs them to judge later requests.
+        `until` is the trial's first event number. A trial only needs them to judge later requests.
         """
         return [
             msgspec.structs.replace(operation, stage=TrialStage.BASELINE)
@@ -66,18 +69,21 @@ class ClientTap:
         ]
 
     def objects(self, *, after: int = 0) -> list[tuple[str, str]]:
-        """Return the bucket and the key of each object that the test has used since an event."""
+        """Return the bucket and key of each S3 object that the test used after an event number."""
         sent = [one for one in self.log.operations(after=after) if one.origin is Origin.TEST]
         return sorted({(operation.bucket, operation.key) for operation in sent if operation.key})
 
     def forget(self, paths: Iterable[str]) -> None:
-        """Forget the requests for these objects, so that trials ignore them until a new write."""
+        """Forget the test's requests for some S3 objects, so trials ignore them until rewritten."""
         self._forgotten_until.update(dict.fromkeys(paths, next_event()))
 
     def read_back(
         self, stage: TrialStage, lagging: Collection[str] | None = None, *, after: int = 0
     ) -> None:
-        """Read what the test has written, and has used since an event, through every endpoint."""
+        """Read the S3 objects that the test has written back through every endpoint.
+
+        Only those count that it has used since the event number `after`.
+        """
         paths = self._failed_uploads if lagging is None else lagging
         used = [S3Request("GET", bucket, key) for bucket, key in self.objects(after=after)]
         reads = [request for request in used if request.path in paths]

@@ -18,17 +18,17 @@ MIN_READS = 30
 
 
 class Traffic(Protocol):
-    """One kind of traffic; a test can provide its own."""
+    """The interface of the client requests that a trial sends. A test can provide its own."""
 
     def step(self) -> Iterable[Answer]:
-        """Send a little traffic, and return the answers that its clients got."""
+        """Send a few requests to the system under test, and return the replies to them."""
 
     def reread(self) -> Iterable[Answer]:
         """Read the written data back after the fault was removed."""
 
 
 class GeneratedTraffic:
-    """The S3 requests that carry the flips of one trial. They are sent one after the other."""
+    """Sends the S3 requests that a trial's flips are applied to, one after the other."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.log = OperationLog()
@@ -39,14 +39,14 @@ class GeneratedTraffic:
         self._written: dict[KeySpace, set[str]] = {}
 
     def add(self, space: KeySpace) -> KeySpace:
-        """Register a key space, so that `read_back` covers it, and return it."""
+        """Register a prefix of S3 object keys to be read back after the fault, and return it."""
         self._written[space] = set()
         return space
 
     def rehearse(self, uploads: Iterable[Transfer]) -> str:
-        """Send uploads without a fault, and return the first failure, or an empty string.
+        """Send S3 uploads without a fault, and return the first failure, or an empty string.
 
-        A kind that the store does not support or allow is left out from then on.
+        A kind of upload that the store does not support or allow is left out from then on.
         """
         for upload in uploads:
             space, kind = upload.space, upload.kind
@@ -61,7 +61,7 @@ class GeneratedTraffic:
         return ""
 
     def leave_out_unverifiable(self, rehearsed: Iterable[Transfer], plain_client: S3) -> None:
-        """Leave multipart uploads out if boto3 rejects the checksum of an intact one.
+        """Stop testing multipart uploads if boto3 rejects the checksum of an intact one.
 
         That happens with Garage 2.2.0. `plain_client` must not verify checksums.
         """
@@ -82,19 +82,19 @@ class GeneratedTraffic:
         return Put(upload.key, digest_of(stored.body)) in sent
 
     def describe_left_out(self) -> list[str]:
-        """Return a line for each kind of upload that is not sent."""
+        """Return a line for each kind of S3 upload that the trial has not tested, with why."""
         left_out = [pair for space in self._written for pair in space.left_out.items()]
         return [f"no {kind} was tested: {reason}" for kind, reason in left_out]
 
     def step(self) -> None:
-        """Send the next transfers of each generator."""
+        """Send the next batch of S3 uploads and downloads from each of the trial's generators."""
         self.has_unsent_kinds = False
         for generator in self.generators:
             for transfer in next(generator):
                 self.send(transfer)
 
     def send(self, transfer: Transfer, stage: TrialStage = TrialStage.FAULT) -> Reply:
-        """Send one transfer."""
+        """Send one planned S3 upload or download, log it, and return the reply."""
         space = transfer.space
         link = transfer.link or space.link
         request = S3Request("GET", space.bucket, transfer.key)
@@ -109,7 +109,10 @@ class GeneratedTraffic:
         return self.recorder(link, stage, store=space.link).send(space.clients[link], request)
 
     def read_back(self, stage: TrialStage, lagging: Collection[str] | None = None) -> None:
-        """Read every object through every client, or only those whose paths are `lagging`."""
+        """Read each S3 object that the trial has uploaded back through every client.
+
+        With `lagging`, read only the objects at those paths.
+        """
         for space, keys in self._written.items():
             clients = {**space.clients, **space.others}
             count = count_reads(space.read_count, len(keys), is_repeated=lagging is not None)
@@ -125,7 +128,7 @@ class GeneratedTraffic:
                         del clients[link]
 
     def recorder(self, link: str, stage: TrialStage, *, store: str = "") -> Recorder:
-        """Return the recorder for requests on a link."""
+        """Return a `Recorder` that logs the trial's S3 requests on a given link."""
         node = link.partition(":")[2]
         return Recorder(
             self.log, self._now, Origin.TRAFFIC, node=node, link=link, store=store, stage=stage
@@ -133,7 +136,7 @@ class GeneratedTraffic:
 
 
 def count_reads(server_count: int, object_count: int, *, is_repeated: bool = False) -> int:
-    """Return how often to read each of some objects, in order to meet every server."""
+    """Return how often to read each S3 object to reach every server behind a balancer."""
     if server_count == 1:
         return 1
     chances = READS_AFTER_RELAPSE if is_repeated else MIN_READS // max(1, object_count)
@@ -141,7 +144,7 @@ def count_reads(server_count: int, object_count: int, *, is_repeated: bool = Fal
 
 
 def read_repeatedly(read: Callable[[], Reply], count: int) -> bool:
-    """Read `count` times in a row, and return whether each read was served."""
+    """Repeat an S3 read `count` times; return whether each got a reply without a server error."""
     unserved = 0
     for _ in range(count):
         reply = read()
@@ -152,7 +155,7 @@ def read_repeatedly(read: Callable[[], Reply], count: int) -> bool:
 
 
 def describe_reply(reply: Reply) -> str:
-    """Return the status and the code of a request that has failed."""
+    """Describe a failed S3 request by its HTTP status and error code."""
     if reply.is_cut_short:
         return reply.error
     status = reply.status or ("an unreadable reply" if reply.noticed_by else "no reply")

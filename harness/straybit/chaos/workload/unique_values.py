@@ -13,9 +13,9 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class UniqueValues(ABC):
-    """The write-once values of a workload: a store's keys, or a broker's messages.
+    """The values that a workload writes once each: a store's keys, or a broker's messages.
 
-    Each has the `value_of` its key in it.
+    Each value contains a text that `value_of` derives from its key.
     """
 
     store: Store
@@ -29,37 +29,40 @@ class UniqueValues(ABC):
 
     @abstractmethod
     def write(self, node: str, stage: TrialStage = TrialStage.FAULT) -> Attempt:
-        """Write a new value through a node."""
+        """Write a new value to the store through a node, and return whether that worked."""
 
     @abstractmethod
     def operations(self) -> list[Operation]:
-        """Return the operations that were logged so far."""
+        """Return the workload's requests that were logged so far."""
 
     @abstractmethod
     def so_far(self) -> StoreLog:
-        """Return the log so far, as checkers read it."""
+        """Return the workload's requests so far as a `StoreLog`, which checkers can query."""
 
     @property
     @abstractmethod
     def shows_copies(self) -> bool:
-        """Whether a read through a node shows that node's own copy."""
+        """Whether a read through a node returns the data in that node's own replica."""
 
     def has_whole_copy(self, node: str) -> bool:
-        """Return whether a node is known to store all of these values itself."""
+        """Return whether a node is known to store all of the workload's values itself."""
         return self.shows_copies and node in self.layout.replicas
 
     @abstractmethod
     def kept_keys(self) -> set[str]:
-        """Return the keys that the store must keep."""
+        """Return the keys of the workload's writes that the store must keep."""
 
     @abstractmethod
     def lacked_by(self, node: str, keys: set[str]) -> set[str]:
-        """Read through a node, and return the given keys that it does not show."""
+        """Read through a node, and return those of the given keys that it does not have."""
 
     def keys_for_rot(self) -> list[str]:
-        """Return the keys that bit rot may aim at, because a later read would meet the damage."""
+        """Return the keys that bit rot may target, because they will be read again later."""
         return list(self.acknowledged)
 
     @abstractmethod
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
-        """Read some keys for a probe, and also return all that was listed. Raises any error."""
+        """Probe a node for some keys; return which are missing or wrong, and the values read.
+
+        The values are only returned by a store that reads many keys at once. Raises any error.
+        """

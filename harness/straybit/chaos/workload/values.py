@@ -45,7 +45,10 @@ _KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER}|{_HOT_MARKER})([0-9a-f]{{
 
 
 def make_key(run: int, number: int) -> str:
-    """Return the key of a write. `run` has 32 bits, and `number` has 24."""
+    """Return the key for one of the workload's writes, made from two numbers.
+
+    `run` identifies the series of writes, and has 32 bits. `number` counts them, and has 24.
+    """
     return f"{_KEY_MARKER}{run:08x}{number:06x}"
 
 
@@ -55,41 +58,42 @@ def make_hot_key(run: int, number: int) -> str:
 
 
 def number_of_hot_key(key: str) -> int:
-    """Return the `number` that `make_hot_key` was given."""
+    """Return the sequence number in a key of the mixed workload."""
     return int(key.removeprefix(_HOT_MARKER)[len(digits_of(0)) :])
 
 
 def searchable_run(run: int) -> int:
-    """Return a run number whose digits end in a letter, so that a flip can find it.
+    """Return an id for a series of workload keys that a flip can search for in messages.
 
-    It also begins with one, which sets it apart from runs that are counted from 0.
+    For that, its hexadecimal digits end in a letter.
+    They also begin with one, which sets it apart from ids that are counted from 0.
     """
     return 0xF000_000F | (run & 0xFF_FFFF) << 4
 
 
 def digits_of(run: int) -> str:
-    """Return the hexadecimal digits that all keys and values of a run contain."""
+    """Return the hexadecimal id that all keys and values in one series of writes contain."""
     return f"{run:08x}"
 
 
 def prefix_of(run: int) -> str:
-    """Return the beginning of every value of a run."""
+    """Return the prefix that all values in one series of the workload's writes share."""
     return MARKER + digits_of(run)
 
 
 def value_of(key: str) -> bytes:
-    """Return the only value that is ever written to a key."""
+    """Return the `sbdata...` value that the workload writes to a given key, and to no other."""
     return (MARKER + key.removeprefix(_KEY_MARKER)).encode()
 
 
 def body_of(key: str) -> bytes:
-    """Return the whole object of a key, for a store that takes more than a short text."""
+    """Return the bytes that the workload writes to a key of an object store, with padding."""
     size = PADDING_BYTES[int(key[-4:], 16) % len(PADDING_BYTES)]
     return value_of(key) + payload(0, key, size)
 
 
 def text_of(key: str) -> bytes:
-    """Return the whole text of a key, on one line, for a store that takes long values."""
+    """Return the line of text, with padding, that a key gets in a store for long values."""
     number = int(key[-4:], 16)
     size = next(
         size for step, (every, size) in enumerate(TEXT_PADDING) if number % every == step % every
@@ -98,38 +102,41 @@ def text_of(key: str) -> bytes:
 
 
 def message_of(key: str) -> bytes:
-    """Return the whole message of a key. Its digest keeps a flip from making that of another."""
+    """Return the message that the workload sends to a broker for a given key.
+
+    It includes a digest, so that a flip cannot turn it into the message of another key.
+    """
     is_long = key.endswith(_LONG_MESSAGE_SUFFIX)
     digest = digest_of(key.encode()).encode()
     return value_of(key) + b":" + digest * (_DIGESTS_IN_LONG_MESSAGE if is_long else 1)
 
 
 def key_of_message(value: bytes) -> str | None:
-    """Return the key for which `message_of` returns this value, if there is one."""
+    """Return the key of a message that the workload sent to a broker; None for any other bytes."""
     key = key_of(value[:VALUE_LENGTH].decode("latin-1"))
     return key if message_of(key) == value else None
 
 
 def split_key(key: str) -> tuple[str, int]:
-    """Return the digits of a key's run, and its number."""
+    """Split a workload key into the hexadecimal id of its series, and its sequence number."""
     digits = key.removeprefix(_KEY_MARKER)
     return digits[:8], int(digits[8:], 16)
 
 
 def key_of(key_or_value: str) -> str:
-    """Return the key of a value, or a key as it is."""
+    """Return the `sbkey...` key that belongs to an `sbdata...` value; a key stays as it is."""
     return key_or_value.replace(MARKER, _KEY_MARKER)
 
 
 def count_values(text: str) -> Counter[str]:
-    """Return how often a text of any format shows the value of each key."""
+    """Count, by key, how often each of the workload's values occurs in a text of any format."""
     return Counter(_KEY_MARKER + match[1] for match in _VALUE.finditer(text))
 
 
 def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:
-    """Return the values of these keys that a text shows with one wrong character, by key.
+    """Find the workload's values that occur in a text with one wrong character, by key.
 
-    A change in the counting digits is not found, because it may give the value of another key.
+    A change in a value's sequence number is not found, because it may give another key's value.
     """
     key_by_value = {value_of(key).decode(): key for key in keys}
     changed = {}
@@ -142,10 +149,11 @@ def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:
 
 
 def _near_matches(text: str, start: str) -> Iterator[str]:
-    """Yield each part of a text that may be a value whose `start` has one wrong character.
+    """Yield each part of a text that may be a workload value with a corrupted prefix.
 
-    One half of that is then right, and `str.find` finds it quickly. A pattern with alternatives
-    would keep all other threads waiting for seconds.
+    With one wrong character, half of the prefix `start` is right, and `str.find` finds that
+    quickly. A regular expression with alternatives would keep all other threads waiting for
+    seconds.
     """
     middle = len(start) // 2
     for offset, half in ((0, start[:middle]), (middle, start[middle:])):
@@ -161,9 +169,9 @@ def _count_differences(start: str, shown: str) -> int:
 
 
 def without_workload(text: str) -> str:
-    """Return a text without the lines that show exactly one of the workload's writes.
+    """Remove from a text, such as a dump of data, the lines that are the workload's own.
 
-    A line with several may show other data, too.
+    Those contain exactly one of its writes. A line with several may contain other data, too.
     """
     if not _KEY_OR_VALUE.search(text):
         return text

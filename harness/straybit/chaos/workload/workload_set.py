@@ -23,7 +23,7 @@ W = TypeVar("W", bound=Workload)
 
 
 class WorkloadSet:
-    """Starts and stops the steady traffic of some workloads together."""
+    """The workloads of one trial or storm, which are started and stopped together."""
 
     def __init__(
         self, workloads: Sequence[Workload], clock: WorkloadClock, conditions: Conditions
@@ -45,15 +45,15 @@ class WorkloadSet:
         return iter(self._workloads)
 
     def unique_values(self) -> list[UniqueValues]:
-        """Return the data of each store, for a fault that aims at it."""
+        """Return the values that workloads have written to each store, for faults to target."""
         return [writer.values for writer in ValueWriter.among(self)]
 
     def stored_values(self) -> list[UniqueValues]:
-        """Return the data of each store, except that which an application stores in its own way."""
+        """Return the values that workloads wrote directly to stores, not through an application."""
         return [values for values in self.unique_values() if not values.layout.is_application]
 
     def single_servers(self) -> set[str]:
-        """Return the node of each store that is a single server."""
+        """Return the node of each tested store that runs as a single server."""
         stores = (workload.store for workload in self if workload.store.is_single_server)
         return {node for store in stores for node in store.nodes}
 
@@ -78,7 +78,7 @@ class WorkloadSet:
             workload.start(self._pacer, conditions)
 
     def stop(self) -> None:
-        """Begin no more operations, and wait for those in progress; safe to call twice."""
+        """Stop the background workloads, and wait for their open requests; safe to call twice."""
         self._close_pacer()
         for workload in self:
             workload.stop()
@@ -90,30 +90,31 @@ class WorkloadSet:
             pacer.close()
 
     def release(self) -> None:
-        """Stop the workloads at the end of a trial, unless a storm goes on."""
+        """Stop the workloads at the end of a trial, unless a storm has another round to run."""
         if not self.goes_on:
             self.stop()
 
     def yield_to_audit(self) -> None:
-        """Stop the steady traffic before an audit, unless a storm goes on.
+        """Stop the workloads' background requests before their data is read back.
 
-        Even then, it stops if the audit's reads must be alone to meet each server in turn.
+        If a storm has another round to run, they go on, unless they would keep the reads from
+        reaching each server behind a balancer in turn.
         """
         if not self.goes_on or any(workload.store.has_rotation for workload in self):
             self._close_pacer()
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """Let the workloads write faster during the block, so that a kill meets their writes."""
+        """Make the workloads write faster in the `with` block, so that a kill interrupts writes."""
         with ExitStack() as stack:
             for workload in Rusher.among(self):
                 stack.enter_context(workload.rushing())
             yield
 
     def hurrying(self) -> AbstractContextManager[None]:
-        """Return a context manager in which each store is written without pauses.
+        """Return a context manager in which each store is written to as fast as possible.
 
-        Like the steady writes, these are awaited when the workloads stop.
+        Like the other background writes, these are awaited when the workloads stop.
         """
         self.start()
         assert self._pacer is not None
@@ -121,18 +122,22 @@ class WorkloadSet:
         return hurry.hurrying(self.unique_values(), self._hurried, self._clock)
 
     def write_now(self) -> None:
-        """Write once through each node, and wait for the results."""
+        """Make the workloads write once through each node, and wait for the results."""
         for workloads in self.by_type():
             on_each_store(lambda writer: writer.write_now(), ValueWriter.among(workloads))
 
     def write_unless_waiting(self) -> None:
-        """Write once through each node, unless that could trigger a fault that is waiting."""
+        """Write once through each node, unless that could trigger a fault meant for others."""
         if not self.must_wait():
             self.write_now()
 
 
 def on_each_store(work: Callable[[W], T], workloads: Sequence[W]) -> list[T]:
-    """Work on all stores at once, unless one's requests could upset another's rotation."""
+    """Call `work` for each store's workload concurrently, and return the results.
+
+    If a balancer rotates any store's servers, make one call after the other, so as not to disturb
+    that rotation.
+    """
     if not workloads:
         return []
     in_turn = any(workload.store.has_rotation for workload in workloads)

@@ -17,9 +17,9 @@ PATIENCE_FACTOR = 3
 
 @dataclass(eq=False)
 class Backlog:
-    """An estimate of an application's pending work, from measurements without a fault.
+    """An estimate of the acknowledged writes that an application's workers have yet to finish.
 
-    Thread-safe.
+    It is based on measurements without a fault. Thread-safe.
     """
 
     delay_s: float = 0.0
@@ -35,27 +35,30 @@ class Backlog:
 
     @property
     def has_workers(self) -> bool:
-        """Whether anything has shown that a write is finished after its acknowledgement."""
+        """Whether the application was seen to finish writes in the background, after its reply."""
         return bool(self.queue) or self.rate < math.inf
 
     @property
     def patience_s(self) -> float:
-        """How long the workers may finish nothing, although they have work."""
+        """How many seconds an application's background workers may go without any progress."""
         return max(MIN_PATIENCE_S, PATIENCE_FACTOR * self.delay_s)
 
     def time_for(self, count: int) -> float:
-        """Return how long to wait for `count` writes to show."""
+        """Return how long to wait until an application has made `count` writes readable."""
         return PATIENCE_FACTOR * (self.delay_s + count / self.rate)
 
     def add(self, now: float) -> None:
-        """Add a write that was just acknowledged to the estimate."""
+        """Add a newly acknowledged write to the estimate of an application's pending work."""
         with self._lock:
             self._done_at = max(now, self._done_at) + 1 / (UTILIZATION * self.rate)
 
     def is_done(self, now: float) -> bool:
-        """Return whether the workers should have caught up, so that the next write is due."""
+        """Return whether an application's workers should have finished all writes so far."""
         return self._done_at <= now
 
     def excess_s(self, now: float) -> float:
-        """Return how long the next write must wait, even at full speed, to limit the backlog."""
+        """Return how long the next write must wait, so that an application's backlog stays small.
+
+        That wait applies even while the workload writes at full speed.
+        """
         return max(0.0, self._done_at - now - MAX_BACKLOG_S)

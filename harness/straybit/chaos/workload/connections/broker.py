@@ -17,23 +17,23 @@ POLL_S = 0.2
 
 
 class Position(NamedTuple):
-    """The place of a message in a log. Offsets grow, and may have gaps."""
+    """The partition and offset of a message in a broker's log. Offsets grow, and may have gaps."""
 
     partition: int
     offset: int
 
 
 class Message(NamedTuple):
-    """A message that a broker has delivered. In a queue, it has no position."""
+    """A message that a broker has delivered. One from a queue has no partition or offset."""
 
     value: bytes
     position: Position | None = None
 
 
 class LogPage(NamedTuple):
-    """Some messages in the order of their offsets.
+    """One page of messages from a broker's log, in the order of their offsets.
 
-    `is_last` needs the broker's word that no more follow. Silence is not enough.
+    `is_last` is true only if the broker says that no more follow. An empty reply is not enough.
     """
 
     messages: Sequence[Message]
@@ -52,60 +52,62 @@ class BrokerConnection(Connection):
 
     @abstractmethod
     def create_topic(self, topic: str) -> None:
-        """Create a topic with its group of consumers, unless it exists."""
+        """Create a topic and its consumer group in the broker, unless the topic exists."""
 
     @abstractmethod
     def remove_topic(self, topic: str) -> None:
-        """Remove a topic with its group, if it exists."""
+        """Remove a topic and its consumer group from the broker, if the topic exists."""
 
     @abstractmethod
     def send(self, topic: str, values: Sequence[bytes]) -> Sequence[Position | None]:
         """Send up to `max_batch` messages, and wait until the broker has acknowledged all.
 
-        A refusal holds for all of them. After any other error, each may or may not arrive.
+        If the broker refuses the request, none of them arrives.
+        After any other error, each may or may not arrive.
         """
 
     @abstractmethod
     def receive(self, topic: str) -> Sequence[Message]:
-        """Return the next messages as a member of the topic's group, or none after `POLL_S`.
+        """Consume the next messages of a topic, or return none after `POLL_S` seconds.
 
-        It is called again after any error, and must then resume as an application would.
+        The connection acts as a member of the topic's consumer group.
+        This method is called again after any error, and must then resume as an application would.
         """
 
     @abstractmethod
     def acknowledge(self, topic: str) -> None:
-        """Tell the broker that what the last `receive` has returned is processed."""
+        """Tell the broker that the messages from the last call of `receive` are processed."""
 
     @abstractmethod
     def is_drained(self, topic: str) -> bool:
-        """Return whether the broker says that it has nothing left for the group.
+        """Return whether the broker says that a topic has no messages left for its consumers.
 
         A message that awaits its acknowledgement or a redelivery is still left.
         A topic that no longer exists is drained.
         """
 
     def lacks_topic(self, topic: str) -> bool:
-        """Return whether the node has finished its start, and says that there is no such topic."""
+        """Return whether a broker node has finished starting, and says the topic is unknown."""
         return False
 
 
 class LogReader(Connection):
-    """A connection that can read a broker's log. A queue lacks it."""
+    """A connection that can read a broker's stored messages by offset, which a queue cannot."""
 
     @abstractmethod
     def read_log(self, topic: str, start: Mapping[int, int]) -> LogPage | None:
-        """Read a page of a log, from these offsets on, and other partitions from their start.
+        """Read one page of a topic's log, starting at the given offset in each partition.
 
-        Returns None if the node is not meant to keep a copy.
-        A topic that no longer exists is empty. Raises ChecksumError.
+        Other partitions are read from their start. A topic that no longer exists is empty.
+        Returns None if the node is not meant to keep a replica. Raises ChecksumError.
         """
 
 
 class Topics:
-    """The topics of a run in one broker. Thread-safe.
+    """The topics that straybit creates in one broker during a pytest run. Thread-safe.
 
-    Each test has its own, so that it inherits no damage. Its trials share it, because a test asks
-    for the leader before its trial begins.
+    Each test has its own topic, so that it inherits no damage.
+    The test's trials share that topic, because a test asks for the leader before its trial begins.
     """
 
     def __init__(self, prefix: str = "") -> None:
@@ -125,7 +127,10 @@ class Topics:
         """The values that trials on the current topic have received, although nobody sent them."""
 
     def ensure(self, connection: BrokerConnection) -> str:
-        """Return the topic of this test, and create it if necessary. Raises the client's errors."""
+        """Return the name of the current test's broker topic, and create it if necessary.
+
+        Raises the client's errors.
+        """
         with self._lock:
             if self._is_retired:
                 self._is_retired = False
@@ -136,7 +141,7 @@ class Topics:
             return self.current
 
     def retire(self) -> None:
-        """Let the next test have a new topic."""
+        """Stop using the current broker topic, so that the next test creates a new one."""
         self.current = None
         self._is_retired = True
         self.runs, self.strays = set(), set()

@@ -27,7 +27,7 @@ _METHODS = ("send", "receive", "acknowledge")
 
 
 class BrokerClient(Protocol):
-    """A user's client of a log or a queue, through one node.
+    """The interface of a client that a user writes for one node of a message broker.
 
     straybit chooses the name of the `topic`.
 
@@ -43,22 +43,34 @@ class BrokerClient(Protocol):
     """
 
     def send(self, topic: str, value: bytes) -> _Offset | None:
-        """Return only once the broker has acknowledged the message, with its offset in a log."""
+        """Send a message to a topic, and return only once the broker has acknowledged it.
+
+        If the topic is a log, return the message's offset.
+        """
 
     def receive(self, topic: str) -> Iterable[_Delivery]:
-        """Return the next few values, or pairs of offset and value. Wait a moment at most."""
+        """Consume the next few messages of a topic, and wait for them only briefly.
+
+        Return their values, or pairs of offset and value.
+        """
 
     def acknowledge(self, topic: str) -> None:
-        """Acknowledge what the last `receive` has returned."""
+        """Tell the broker that the messages from the last call of `receive` are processed."""
 
 
 def handles_messages(client: object) -> bool:
-    """Return whether a client is meant for messages. One for keys may have a helper `send`."""
+    """Return whether a user's client is for a message broker, and not for a store of keys.
+
+    A client for keys may also have a helper named `send`, so that alone does not decide it.
+    """
     return not hasattr(client, "write") and any(hasattr(client, name) for name in _METHODS)
 
 
 class UsersBroker:
-    """The store behind a user's broker clients, during one test. Raises TargetError."""
+    """Wraps the broker clients that a user wrote as a `Store`, for one test.
+
+    Raises TargetError if a client lacks a required method.
+    """
 
     def __init__(self, name: str, clients: Mapping[str, object], *, has_threads: bool) -> None:
         for node, client in clients.items():
@@ -84,7 +96,7 @@ class UsersBroker:
         return _Adapter(client, ClientCalls(client, self._timeout_s), self._consumers[node])
 
     def close(self) -> None:
-        """Remove the topic through the first node that can, and end all threads."""
+        """Remove the test's topic through the first broker node that can, and end all threads."""
         for node in self._clients:
             with suppress(Exception), self.store.connection(node) as connection:
                 for topic in self.store.topics.names:
@@ -116,9 +128,9 @@ class _Adapter(BrokerConnection, LogReader):
 
     @property
     def _is_log(self) -> bool:
-        """Whether the client reads a log, so that the numbers that it returns are offsets.
+        """Whether the user's broker client reads a log, so that it returns real offsets.
 
-        A queue may return other numbers, such as its length or a tag.
+        A client of a queue may return other numbers, such as the queue's length or a delivery tag.
         """
         return hasattr(self._client, "read_log")
 

@@ -15,11 +15,11 @@ _Result = tuple[Any, BaseException | None]
 
 
 class ClientCalls:
-    """A runner of calls to a user's client, with an optional time limit.
+    """Calls the methods of a client that the user wrote, with an optional time limit.
 
-    With a `timeout_s`, all calls run on one thread of their own, until one of them hangs. If it
-    `is_patient`, it keeps that thread. The next call of the same method then only goes on waiting,
-    so that no result is ever dropped.
+    With a `timeout_s`, all calls run on one separate thread, which is replaced if a call hangs. If
+    `is_patient` is true, that thread is kept instead. The next call of the same method then goes on
+    waiting for the hanging one, so that no result is ever dropped.
     """
 
     def __init__(
@@ -32,7 +32,7 @@ class ClientCalls:
         self._hanging: tuple[str, SimpleQueue[_Result]] | None = None
 
     def run(self, method: str, call: Callable[[], T]) -> T:
-        """Return the result of a call. Its errors name the `method`."""
+        """Call a method of the user's client, and return its result. Errors name the `method`."""
         call = not_the_tests_own()(call)
         if self._timeout_s is None:
             return call()
@@ -57,21 +57,21 @@ class ClientCalls:
         return result
 
     def close(self) -> None:
-        """Let the thread that makes the calls end."""
+        """Stop the thread that calls the user's client, once its current call has returned."""
         if self._thread is not None:
             self._thread.end()
             self._thread = None
 
 
 class _CallThread:
-    """A thread that makes one call after the other. One that hangs does not keep Python alive."""
+    """A daemon thread that runs calls one after the other, so that a hang cannot block exit."""
 
     def __init__(self) -> None:
         self._calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         threading.Thread(target=self._serve, name="straybit-own-client", daemon=True).start()
 
     def submit(self, call: Callable[[], object]) -> SimpleQueue[_Result]:
-        """Return a queue that will get the result of the call, or its error."""
+        """Schedule a call on this thread, and return a queue that will get its result or error."""
         result: SimpleQueue[_Result] = SimpleQueue()
 
         def run() -> None:
@@ -84,7 +84,7 @@ class _CallThread:
         return result
 
     def end(self) -> None:
-        """Let the thread end after its current call."""
+        """Make this worker thread exit once its pending calls have returned."""
         self._calls.put(None)
 
     def _serve(self) -> None:
@@ -93,7 +93,7 @@ class _CallThread:
 
 
 def _with_origin(method: str, error: BaseException) -> OSError:
-    """Return an error of the same meaning, whose message names the method that raised it."""
+    """Wrap an error of a user's client in one of the same meaning that names the method."""
     message = f"{method} raised {type(error).__name__}: {error}"
     if isinstance(error, RefusedError):
         return RefusedError(message)

@@ -34,7 +34,7 @@ _Value = bytes | bytearray | memoryview | str | None
 
 
 class Client(Protocol):
-    """A user's client that stores data in the system, through one node. It must not retry.
+    """The interface of a client that a user writes for one node of a store. It must not retry.
 
     A method raises RefusedError if its request certainly had no effect, and any other exception
     if that is not known. Several threads call it, and each of them stays for the whole test,
@@ -60,7 +60,7 @@ class Client(Protocol):
 
 
 def kinds_of(client: Client) -> set[Kind]:
-    """Return the kinds of operation for which a client has methods."""
+    """Return the kinds of operation, such as delete, that a user's client has methods for."""
     kinds = {Kind.ADD, Kind.GET_MANY, Kind.PUT, Kind.GET}
     if hasattr(client, "delete"):
         kinds.add(Kind.DELETE)
@@ -72,7 +72,10 @@ def kinds_of(client: Client) -> set[Kind]:
 
 
 def load_of(clients: Iterable[object]) -> Load | None:
-    """Return the load that these clients ask for. Raises TargetError."""
+    """Return the extra write load that a user's clients ask for with `rate`, or None.
+
+    Raises TargetError if a rate is not valid.
+    """
     rates = [rate for client in clients if (rate := getattr(client, "rate", None)) is not None]
     for rate in rates:
         if not isinstance(rate, int | float) or not 0 <= rate < math.inf:
@@ -81,7 +84,10 @@ def load_of(clients: Iterable[object]) -> Load | None:
 
 
 class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, Transactor):
-    """A connection that calls a user's client, and accepts text and None as its values."""
+    """Adapts a client that the user wrote to straybit's `Connection` interface.
+
+    The client's reads may return text or None instead of bytes.
+    """
 
     def __init__(self, client: Client, timeout_s: float | None) -> None:
         self._client: Any = client
@@ -110,7 +116,7 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
     @override
     def isolation(self) -> Isolation:
-        """Return the isolation level that the client declares. Raises TargetError."""
+        """Return the isolation level that the user's client declares. Raises TargetError."""
         level = parse_level(str(getattr(self._client, "isolation", "")))
         if level not in STANDARD_LEVELS:
             names = ", ".join(map(repr, STANDARD_LEVELS))
@@ -119,7 +125,10 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
     @override
     def transact(self, steps: Sequence[ListStep], level: str) -> Committed:
-        """Run a transaction with the user's client. `level` is ignored: the client has only one."""
+        """Run a transaction with the user's client.
+
+        The isolation `level` is ignored, since such a client has only one.
+        """
         is_replica = bool(getattr(self._client, "is_replica", False))
         read_count = sum(value is None for _, value in steps)
         if is_replica and read_count < len(steps):
@@ -143,9 +152,9 @@ class ClientConnection(KeyConnection, BatchReader, Deleter, ConditionalWriter, T
 
 
 def _as_values(result: Mapping[str, _Value] | Iterable[tuple[str, _Value]]) -> dict[str, bytes]:
-    """Convert the result of a client's `read` into bytes by key.
+    """Convert what the `read` method of a user's client returned into a dict of bytes.
 
-    Only pairs can show a key twice.
+    If it returned pairs instead of a mapping, the result also counts how often each key occurred.
     """
     pairs = result.items() if isinstance(result, Mapping) else result
     values = {}

@@ -12,7 +12,7 @@ from typing import Self
 
 
 class Kind(StrEnum):
-    """A kind of operation, by the name that users see."""
+    """A kind of request to a store, such as GET. Its value is the name that users see."""
 
     ADD = "write"
     """Store a value under a new key."""
@@ -42,11 +42,11 @@ class RefusedError(OSError):
 
 
 class UnmetError(RefusedError):
-    """The store says that the condition of a write does not hold."""
+    """Raised if a store refuses a conditional write, because the condition does not hold."""
 
 
 class Connection(ABC):  # noqa: B024 - the capabilities have the abstract methods
-    """A client of one node, for one thread at a time. It never retries.
+    """The base class of clients of one store node. It is not thread-safe, and never retries.
 
     A method raises RefusedError only if its request certainly had no effect,
     and TimeoutError if it got no answer.
@@ -61,7 +61,10 @@ class Connection(ABC):  # noqa: B024 - the capabilities have the abstract method
 
     @classmethod
     def of(cls, connection: Connection) -> Self:
-        """Return a connection as an instance of this class, which its node's kinds promise."""
+        """Return a connection cast to this class, or raise TypeError if it is no instance.
+
+        The kinds of operation that a node declares say which classes its connections have.
+        """
         if not isinstance(connection, cls):
             raise TypeError(f"{type(connection).__name__} is no {cls.__name__}")
         return connection
@@ -75,4 +78,4 @@ class LeaderQuery(Connection):
 
     @abstractmethod
     def require_leader(self) -> None:
-        """Raise any exception unless the node is a leader."""
+        """Return if the connected node is a leader, and otherwise raise any exception."""

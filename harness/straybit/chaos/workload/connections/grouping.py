@@ -15,7 +15,7 @@ Groups = Mapping[str, Collection[str]]
 
 
 def group_around(nodes: Collection[str], groups: Groups) -> str | None:
-    """Return the smallest group that has all these nodes."""
+    """Return the name of the smallest group of nodes that has all the given ones, or None."""
     names = [name for name, members in groups.items() if set(nodes) <= set(members)]
     return min(names, key=lambda name: len(groups[name]), default=None)
 
@@ -23,9 +23,9 @@ def group_around(nodes: Collection[str], groups: Groups) -> str | None:
 def divide(
     nodes: Sequence[str], reach: Mapping[str, Collection[str]], groups: Groups
 ) -> list[set[str]]:
-    """Divide nodes into stores, and return the nodes of each, in their original order.
+    """Divide nodes into separate stores, and return each store's nodes, in the original order.
 
-    `reach` has, for each node that has taken writes, the nodes that show any of them.
+    `reach` maps each node that has taken writes to the nodes on which any of those can be read.
     """
     ungrouped: set[str] = set()
     grouped = []

@@ -13,7 +13,7 @@ KEY_KINDS = frozenset({Kind.ADD, Kind.SCAN, Kind.GET_MANY, Kind.PUT, Kind.GET, K
 
 
 class CountedValues(dict[str, bytes]):
-    """The result of a read that can show a key several times, with the `counts` by key."""
+    """The values from a read that can return a key several times, with `counts` for each key."""
 
     def __init__(self, values: Mapping[str, bytes], counts: Mapping[str, int]) -> None:
         super().__init__(values)
@@ -21,29 +21,32 @@ class CountedValues(dict[str, bytes]):
 
 
 class RelayedValues(dict[str, bytes]):
-    """The result of a read through a node that is not meant to have a copy, and has asked others.
+    """The values that a node fetched from other nodes, since it keeps no replica itself.
 
     A node that should have a replica never returns this: its read fails instead.
     """
 
 
 class KeyConnection(Connection):
-    """A connection that can put, get and add keys."""
+    """A connection to a store that can write and read single keys."""
 
     @abstractmethod
     def put(self, key: str, value: bytes) -> None:
-        """Store or replace a value."""
+        """Store a value under a key, replacing any earlier value."""
 
     @abstractmethod
     def get(self, key: str) -> bytes | None:
-        """Return a value as an application would get it, or None if the key is absent."""
+        """Return a key's value as an application would get it, or None if the key is absent."""
 
     def add(self, key: str, value: bytes) -> None:
         """Store a value under a new key."""
         self.put(key, value)
 
     def add_many(self, values: Mapping[str, bytes]) -> None:
-        """Store up to `max_batch` new keys with one request. A refusal holds for all of them."""
+        """Store up to `max_batch` new keys and their values with one request.
+
+        If the store refuses the request, none of them is stored.
+        """
         ((key, value),) = values.items()
         self.add(key, value)
 
@@ -53,9 +56,10 @@ class BatchReader(Connection):
 
     @abstractmethod
     def read(self, keys: Collection[str]) -> Mapping[str, bytes]:
-        """Return the values of those keys that exist, and perhaps of others.
+        """Read many keys at once, and return the values of those that exist.
 
-        `CountedValues` and `RelayedValues` tell more than a plain mapping.
+        The result may include other keys. It may be a `CountedValues` or a `RelayedValues`, which
+        also tell how often each key occurred, or that other nodes supplied the values.
         """
 
 
@@ -68,13 +72,13 @@ class Deleter(Connection):
 
 
 class ConditionalWriter(Connection):
-    """A connection that can write a key only if it has an expected value, or none."""
+    """A connection that can write a key only if it has an expected value, or is absent."""
 
     @abstractmethod
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """Store a value if the key has the `expected` one, which was read or acknowledged before.
+        """Write a key only if its current value is `expected`, or else raise UnmetError.
 
-        None stands for an absent key. Raises UnmetError if the key has another one.
+        `expected` is a value that was read or acknowledged before. None stands for an absent key.
         """
 
 
@@ -87,10 +91,13 @@ class Lister(Connection):
 
 
 class StagedWriter(Connection):
-    """A connection that can write a key by a copy or a multipart upload."""
+    """A connection that can write a key with S3's server-side copy or multipart upload."""
 
     @abstractmethod
     def staged(
         self, kind: Kind, key: str, value: bytes
     ) -> AbstractContextManager[Callable[[], None]]:
-        """Upload the parts or the source of a copy, and yield the one step that changes the key."""
+        """Prepare a server-side copy or a multipart upload, and yield a function to finish it.
+
+        This uploads the copy's source or the parts. Only the yielded function changes the key.
+        """

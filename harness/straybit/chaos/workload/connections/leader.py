@@ -19,7 +19,7 @@ POLL_INTERVAL_S = 0.2
 def ask_for_leaders(
     store: Store, nodes: Sequence[str], clock: WorkloadClock
 ) -> dict[str, str | None]:
-    """Return why each of these nodes does not lead, or None if it does."""
+    """Ask each node whether it is a leader; return None for those that are, or else why not."""
 
     def why_no_leader(node: str) -> str | None:
         try:
@@ -33,7 +33,10 @@ def ask_for_leaders(
 
 
 def find_follower(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:
-    """Return the last node that neither leads nor is in `skip`. Raises UnsupportedError."""
+    """Return the last of a store's nodes that is not a leader, and not in `skip`.
+
+    Raises UnsupportedError if there is none.
+    """
     nodes = [node for node in store.nodes_with(Kind.LEADER) if node not in skip]
     for node, reason in reversed(ask_for_leaders(store, nodes, clock).items()):
         if reason is not None:
@@ -42,7 +45,10 @@ def find_follower(store: Store, clock: WorkloadClock, *, skip: Collection[str]) 
 
 
 def find_leader(store: Store, clock: WorkloadClock, *, skip: Collection[str]) -> str:
-    """Return the leader, unless it is in `skip`. Raises InvalidTrial if there is none in time."""
+    """Wait until a store has a leader among the nodes not in `skip`, and return that node.
+
+    Raises InvalidTrial if there is none in time.
+    """
     nodes = [node for node in store.nodes_with(Kind.LEADER) if node not in skip]
     began = clock.now()
     while True:

@@ -23,7 +23,7 @@ _UNKNOWN_SIZE = 2**62
 
 
 class Unit(Enum):
-    """What a limit counts."""
+    """The unit of a store's resource limit: bytes, messages or connections."""
 
     BYTES = "bytes"
     MESSAGES = "messages"
@@ -32,7 +32,10 @@ class Unit(Enum):
 
 @dataclass(frozen=True)
 class Limit:
-    """A limit of one node. `name` is that of its setting, and `used` includes straybit's part."""
+    """A resource limit of one node of a store, such as its maximum memory or connections.
+
+    `name` is the setting that defines it. `used` includes what straybit itself uses.
+    """
 
     name: str
     size: int
@@ -42,16 +45,19 @@ class Limit:
 
     @classmethod
     def with_free(cls, name: str, free: int) -> Limit:
-        """Return a limit for a node that only reports how many bytes are left."""
+        """Return a `Limit` for a node that reports only how many bytes of space it has left."""
         return cls(name, _UNKNOWN_SIZE, _UNKNOWN_SIZE - free)
 
     @property
     def share(self) -> float:
-        """The part of the free room that straybit may take. Connections can be counted exactly."""
+        """The fraction of a node's free space or connections that straybit may use.
+
+        It is higher for connections, since those can be counted exactly.
+        """
         return 0.9 if self.unit is Unit.CONNECTIONS else 0.5
 
     def cost_of(self, *, writes: int = 0, size: int = 0, connections: int = 0) -> int:
-        """Return the most that some connections and writes can use of this limit.
+        """Return how much of a node's resource limit some writes and connections use at most.
 
         `size` is the bytes of all the writes together.
         """
@@ -62,16 +68,16 @@ class Limit:
         return writes * WRITE_BYTES + size * GROWTH + connections * self.bytes_per_connection
 
     def format(self, amount: float) -> str:
-        """Return an amount with its unit."""
+        """Format an amount of bytes, messages or connections with its unit, as in `1.5 MB`."""
         if self.unit is not Unit.BYTES:
             return f"{amount:,.0f} {self.unit.value}"
         return f"{amount / 1e3:,.0f} kB" if amount < 1e6 else f"{amount / 1e6:,.1f} MB"
 
 
 class Allowance:
-    """The part of one limit that straybit may use.
+    """Tracks how much of one resource limit of a node, such as its memory, straybit may use.
 
-    Methods take the number of its connections to the node.
+    The argument `connections` of its methods is the number of straybit's connections to the node.
     """
 
     def __init__(self, limit: Limit) -> None:
@@ -81,7 +87,7 @@ class Allowance:
         self._first_used = self._used_by_others = limit.used
 
     def update(self, limit: Limit, connections: int) -> None:
-        """Update the allowance from a new answer of the node."""
+        """Correct the estimate of straybit's use of a limit with what the node now reports."""
         self.limit = limit
         without_connections = limit.used - limit.cost_of(connections=connections)
         self.written = min(self.written, max(0, without_connections - self._first_used))
@@ -89,14 +95,14 @@ class Allowance:
 
     @property
     def free(self) -> int:
-        """How much of the limit the user's own data and clients leave free."""
+        """How much of a node's resource limit the user's own data and clients leave free."""
         return max(0, self.limit.size - self._used_by_others)
 
     @property
     def total(self) -> int:
-        """The most of the limit that straybit may use."""
+        """How much of a node's resource limit straybit may use in all."""
         return math.floor(self.free * self.limit.share)
 
     def left(self, connections: int) -> int:
-        """Return how much more of the limit straybit may use."""
+        """Return how much more of a node's resource limit straybit may use."""
         return self.total - self.written - self.limit.cost_of(connections=connections)

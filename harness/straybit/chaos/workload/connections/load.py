@@ -20,9 +20,10 @@ Later tests need some of it, too.
 
 @dataclass(eq=False)
 class Load:
-    """The extra writes that load a store, beside the steady ones, during a whole run.
+    """The extra writes that put a store under load, and how much they have written in a run.
 
-    `rate` is the number in a second. Without it, the machine decides.
+    They come on top of the workload's few regular writes. `rate` is their number per second.
+    Without it, the machine's speed decides.
     """
 
     rate: float | None = None
@@ -30,7 +31,7 @@ class Load:
     written_bytes: int = 0
 
     def why_ended(self, room: Room) -> str:
-        """Return why the load must write no more, or an empty string."""
+        """Return why the extra writes that load a store must stop, or an empty string."""
         if self.written_bytes >= self.max_megabytes * 1e6:
             return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
         spare = room.spare()
@@ -38,9 +39,9 @@ class Load:
 
 
 def fit_rate(wanted: float, room: Room, *, storm_s: float | None) -> tuple[float, str]:
-    """Return the writes a second that a store has room for, and a note if that is too few.
+    """Return the write rate that a store's free space allows, up to the `wanted` one.
 
-    If that is fewer, also say so.
+    Also return a note for the report if that rate is lower than wanted, or else "".
     """
     spare = room.spare()
     rate = spare.writes / max(MIN_SUPPLY_S, storm_s or 0.0)

@@ -11,18 +11,21 @@ from straybit.chaos.workload.connections.store import KeyPath, Store
 
 @dataclass(frozen=True)
 class Role:
-    """The operations that a node takes, and the paths on which it shows every write."""
+    """What a node does in a store: the operations it takes, and whether it is a full replica.
+
+    `replica_on` lists the ways of reading by which the node returns every write.
+    """
 
     kinds: Collection[Kind]
     replica_on: Collection[KeyPath]
 
     @classmethod
     def of(cls, store: Store, node: str) -> Role:
-        """Return the role of a node."""
+        """Return which operations a store's node takes, and whether it is a full replica."""
         return cls(store.nodes[node], [path for path in _paths(store) if node in path.replicas])
 
     def give_to(self, store: Store, node: str) -> None:
-        """Add a node to a store, with this role."""
+        """Add a new node to a store, with the operations and replica status of this role."""
         _set_nodes(store, {**store.nodes, node: self.kinds})
         for path in _paths(store):
             if path in self.replica_on:
@@ -32,7 +35,10 @@ class Role:
 
 
 def remove(store: Store, node: str) -> None:
-    """Remove a node from a store. The others of its shard still owe the writes through it."""
+    """Remove a node from straybit's model of a store.
+
+    The other nodes of its shard must still have the writes that went through it.
+    """
     _set_nodes(store, {name: kinds for name, kinds in store.nodes.items() if name != node})
     for path in _paths(store):
         path.replicas = path.replicas - {node}
@@ -41,7 +47,7 @@ def remove(store: Store, node: str) -> None:
 
 
 def without(nodes: Iterable[str], node: str) -> tuple[str, ...]:
-    """Return the nodes without one of them."""
+    """Return a tuple of node names with the given node left out."""
     return tuple(other for other in nodes if other != node)
 
 

@@ -17,9 +17,9 @@ MAX_IDLE = 32
 
 
 class ConnectionPool:
-    """A pool of open connections, which it lends to one user at a time. Thread-safe.
+    """A pool of open connections, each lent to one borrower at a time. Thread-safe.
 
-    Idle ones take turns, because a balancer may choose a server for each connection.
+    Idle connections are lent in turn, because a balancer may choose a server for each connection.
     """
 
     def __init__(self, connect: Connect) -> None:
@@ -30,7 +30,7 @@ class ConnectionPool:
 
     @contextmanager
     def lend(self, node: str, timeout_s: float) -> Iterator[Connection]:
-        """Yield a connection that nobody else uses during the block."""
+        """Lend a connection to a node for exclusive use during the `with` block."""
         with self._lock:
             idle = self._idle[node, timeout_s]
             connection = idle.popleft() if idle else None
@@ -46,13 +46,13 @@ class ConnectionPool:
                 connection.close()
 
     def close(self) -> None:
-        """Close the idle connections, and each other one when it is returned."""
+        """Close a pool's idle connections now, and each borrowed one when it is returned."""
         with self._lock:
             self.is_closed = True
         self.close_idle()
 
     def close_idle(self) -> None:
-        """Close the connections that nobody has borrowed."""
+        """Close the pool's connections that nobody has borrowed."""
         with self._lock:
             connections = [connection for idle in self._idle.values() for connection in idle]
             for idle in self._idle.values():

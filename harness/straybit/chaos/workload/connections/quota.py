@@ -18,7 +18,7 @@ MAX_DELETIONS = 200
 
 
 class Quota:
-    """The workload's objects in one bucket, some of which it deletes when that is full.
+    """Makes room in a full S3 bucket by deleting some of the workload's objects.
 
     Thread-safe.
     """
@@ -32,15 +32,18 @@ class Quota:
         self._lock = threading.Lock()
 
     def add(self, key: str, body: bytes) -> None:
-        """Register an object as one that may be deleted to make room."""
+        """Register an S3 object as one that may be deleted when its bucket is full."""
         self._objects[key] = digest_of(body)
 
     def keys(self) -> list[str]:
-        """Return the keys of all trials' objects that were not deleted."""
+        """Return the keys of the workload's S3 objects that were not deleted to make room."""
         return list(self._objects)
 
     def upload(self, put: Callable[[], object], connection: KeyConnection) -> None:
-        """Call `put`, and raise its errors. If it is denied, make room and try again."""
+        """Upload an S3 object with `put`; if that is denied, free some space and try again.
+
+        Raises the errors of `put`.
+        """
         if (denial := _denial_of(put)) is None:
             return
         with self._lock:
@@ -55,7 +58,10 @@ class Quota:
             self.times_full += 1
 
     def _thin_out(self, connection: KeyConnection) -> None:
-        """Delete every second object, so that some remain from each phase of a trial."""
+        """Delete every second object of the workload, to make room in a full S3 bucket.
+
+        That leaves some objects from each phase of a trial.
+        """
         for key in list(self._objects)[1::2][:MAX_DELETIONS]:
             try:
                 stored = connection.get(key)

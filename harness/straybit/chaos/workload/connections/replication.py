@@ -9,13 +9,16 @@ from straybit.chaos.history.full_copy import LoggedLine
 
 
 class EndlessLogError(Exception):
-    """Raised if a store keeps its log however long it gets. The message names the reason."""
+    """Raised if a store never trims its replication log, however long that gets.
+
+    The message names the reason.
+    """
 
 
 class ReplicationLog(ABC):
-    """The log from which a store's replicas catch up. Methods raise OSError.
+    """The interface to the replication log from which a store's replicas catch up.
 
-    Its positions only grow, and mean the same on all replicas.
+    Positions in that log only grow, and mean the same on all replicas. Methods raise OSError.
     """
 
     clients = 1
@@ -26,33 +29,36 @@ class ReplicationLog(ABC):
     """A sentence on the setting that makes the log shorter."""
 
     def require_possible(self, away: Collection[str]) -> None:  # noqa: B027 - optional
-        """Raise UnsupportedError if these nodes must not, or cannot, be tested."""
+        """Raise UnsupportedError if a full resync must not, or cannot, be forced on these nodes."""
 
     def disconnect(self, node: str, away: Collection[str]) -> None:  # noqa: B027 - optional
-        """Let a node close its links to those that are away, as it would after a timeout."""
+        """Make a node close its connections to absent replicas, as it would after a timeout."""
 
     @abstractmethod
     def end(self, leader: str) -> int:
-        """Return a position in the log that is at or after every acknowledged write."""
+        """Return a position in the replication log at or after every acknowledged write."""
 
     @abstractmethod
     def write_filler(self, leader: str) -> int:
-        """Make the log longer by a write that nobody reads. Return the bytes of its value."""
+        """Grow the replication log by one write that nobody reads, and return its value's size."""
 
     def trim(self, node: str) -> None:  # noqa: B027 - optional
-        """Make a node trim its log now, as a timer would later. Raises EndlessLogError."""
+        """Make a node trim its replication log now, as a timer would later.
+
+        Raises EndlessLogError if the node never trims that log.
+        """
 
     @abstractmethod
     def has_dropped(self, node: str, position: int) -> bool:
-        """Return whether a node can no longer send the log up to a position."""
+        """Return whether a node has dropped its replication log up to the given position."""
 
     def remove_filler(self, leader: str) -> None:  # noqa: B027 - optional
-        """Remove whatever `write_filler` has stored."""
+        """Remove the data that was written only to make the replication log grow."""
 
     @abstractmethod
     def find_receipt(self, node: str, *, since: float) -> LoggedLine | None:
-        """Return a node's latest report that it has installed a full copy."""
+        """Return a node's latest log line saying that it has finished a full resync, or None."""
 
     def find_refusal(self, node: str, *, since: float) -> LoggedLine | None:
-        """Return a node's latest report that it cannot catch up."""
+        """Return a replica's latest log line saying that it cannot catch up, or None."""
         return None

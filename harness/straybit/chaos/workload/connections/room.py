@@ -24,14 +24,15 @@ CROWDED_SHARE = 0.25
 
 
 class NoRoomError(RefusedError):
-    """Raised instead of sending a request that could harm the user's data or clients."""
+    """Raised instead of sending a request that could use up a store's space or connections."""
 
 
 @dataclass(frozen=True)
 class Inspection:
-    """The limits of the nodes that have answered, and any `objection` to all writes.
+    """The resource limits that a store's nodes have reported, such as memory and connections.
 
-    The `silent` nodes keep their last answers.
+    `objection` is a reason to write nothing at all to the store, if there is one.
+    The `silent` nodes did not answer, so their earlier reports still apply.
     """
 
     limits: Mapping[str, Sequence[Limit]] = field(default_factory=dict)
@@ -41,18 +42,17 @@ class Inspection:
 
 @dataclass(frozen=True)
 class Spare:
-    """How many more usual writes fit into a store, and the name of the limit that decides it."""
+    """How many more writes of average size fit into a store, and which limit decides that."""
 
     writes: float = math.inf
     limit: str = ""
 
 
 class Room:
-    """The space and connections that the workloads may use in one store, during one run.
+    """Tracks the space and connections that workloads may use in one store during a run.
 
-    Thread-safe.
-
-    `on_refusal` gets the reason whenever something is refused, which leaves no verdict.
+    `on_refusal` gets the reason whenever a write or a connection would exceed that, which leaves
+    the test without a verdict. Thread-safe.
     """
 
     def __init__(
@@ -68,7 +68,7 @@ class Room:
         self._lock = threading.Lock()
 
     def review(self) -> str:
-        """Ask the nodes for their limits, and return why nothing may be written, or "".
+        """Ask a store's nodes for their resource limits; return why not to write, or "".
 
         Call this at a time without faults.
         """
@@ -86,9 +86,9 @@ class Room:
         return self._objection
 
     def _updated(self, node: str, limit: Limit) -> Allowance:
-        """Return the allowance for a node's limit, updated with its new answer.
+        """Return straybit's share of a node's resource limit, updated from the node's report.
 
-        A limit of another size is a new one, as on a private disk.
+        A limit whose size has changed, as on a private disk, is tracked as a new one.
         """
         for allowance in self._allowances.get(node, ()):
             if (allowance.limit.name, allowance.limit.size) == (limit.name, limit.size):
@@ -97,9 +97,9 @@ class Room:
         return Allowance(limit)
 
     def take(self, writes: int, size: int) -> None:
-        """Reserve room for writes of `size` bytes in all, which may reach any node.
+        """Reserve space on every node of a store for writes of `size` bytes in all.
 
-        Raises NoRoomError.
+        Raises NoRoomError if they do not fit.
         """
         with self._lock:
             self._refuse(self._objection or self._find_shortage(writes=writes, size=size))
@@ -107,7 +107,10 @@ class Room:
                 allowance.written += allowance.limit.cost_of(writes=writes, size=size)
 
     def add_connection(self, node: str) -> None:
-        """Count a new connection. Raises NoRoomError."""
+        """Count a new connection against a node's resource limits.
+
+        Raises NoRoomError if it does not fit.
+        """
         with self._lock:
             for allowance in self._allowances.get(node, ()):
                 if not self._fits(node, allowance, allowance.limit.cost_of(connections=1)):
@@ -115,13 +118,13 @@ class Room:
             self._connections[node] += 1
 
     def remove_connection(self, node: str) -> None:
-        """Stop counting a connection that was closed."""
+        """Stop counting a closed connection against a node's resource limits."""
         with self._lock:
             self._connections[node] -= 1
 
     @property
     def is_crowded(self) -> bool:
-        """Whether the open connections use a large share of what straybit may take of a limit."""
+        """Whether straybit's open connections use much of its share of any node's limits."""
         with self._lock:
             return any(
                 allowance.limit.cost_of(connections=self._connections[node])
@@ -130,7 +133,7 @@ class Room:
             )
 
     def spare(self) -> Spare:
-        """Return how many more writes the load may send."""
+        """Return how many more writes of extra load fit within a store's resource limits."""
         spares = [Spare()]
         with self._lock:
             for node, allowance in self._each():

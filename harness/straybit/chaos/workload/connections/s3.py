@@ -66,7 +66,10 @@ def object_store(
     bucket: str,
     timeout_s: float,
 ) -> Store:
-    """Return the store behind some endpoints. `client_of` takes one of them, and a checksum."""
+    """Return a `Store` that reaches an S3 bucket through the given endpoints.
+
+    `client_of` returns the client for an endpoint and the name of a checksum.
+    """
     etags = ETags()
 
     def connect(node: str, timeout_s: float) -> S3Connection:
@@ -85,7 +88,10 @@ def object_store(
 
 
 class Boto3Connection(KeyConnection, Deleter):
-    """A connection that uses a shared, unmodified boto3, for flips that aim at its checksums."""
+    """A connection to S3 through a shared, unmodified boto3 client.
+
+    It is used for flips that test boto3's checksums.
+    """
 
     def __init__(self, s3: S3, bucket: str) -> None:
         self._s3 = s3
@@ -106,7 +112,10 @@ class Boto3Connection(KeyConnection, Deleter):
 
 
 class ETags:
-    """The ETags of the latest values, which need not be their MD5s. Thread-safe."""
+    """A cache of the ETags that an S3 server gave to the latest values. Thread-safe.
+
+    An ETag need not be the MD5 of its value.
+    """
 
     def __init__(self) -> None:
         self._by_digest: dict[str, str] = {}
@@ -122,14 +131,14 @@ class ETags:
                 del self._by_digest[next(iter(self._by_digest))]
 
     def of(self, value: bytes) -> str:
-        """Return the ETag of a value. Raises RefusedError."""
+        """Return the ETag that S3 gave to a value. Raises RefusedError if none is known."""
         if etag := self._by_digest.get(digest_of(value)):
             return etag
         raise RefusedError("the server has sent no ETag")
 
 
 class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWriter):
-    """One connection to an endpoint. Its uploads carry an MD5."""
+    """A workload's connection to an S3 endpoint. Its uploads carry an MD5 checksum."""
 
     def __init__(self, address: S3Address, bucket: str, *, timeout_s: float, etags: ETags) -> None:
         from botocore.auth import S3SigV4Auth  # noqa: PLC0415 - slow
@@ -205,10 +214,10 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
 
     @contextmanager
     def _with_source(self, key: str, value: bytes) -> Iterator[Callable[[], None]]:
-        """Upload the source of a copy, and yield a function that makes the copy.
+        """Prepare a server-side copy in S3: upload its source, and yield a function to copy it.
 
-        The source is written once, so the value stays unique. It is kept if the copy fails, since
-        that may yet need it.
+        The source is written once, so the value stays unique.
+        It is kept if the copy fails, since a failed copy may still take effect later.
         """
         source = f"source-{digest_of(value)}"
         _require_success(self._send("PUT", f"/{source}", value))
@@ -231,7 +240,7 @@ class S3Connection(KeyConnection, Deleter, ConditionalWriter, Lister, StagedWrit
             raise
 
     def _upload_parts(self, upload: str, value: bytes) -> bytes:
-        """Upload the parts of a value, and return the document that completes the upload."""
+        """Upload the parts of an S3 multipart upload, and return the XML that completes it."""
         parts = ET.Element("CompleteMultipartUpload")
         for number, start in enumerate(range(0, len(value), PART_BYTES), 1):
             body = value[start : start + PART_BYTES]
@@ -286,7 +295,10 @@ def _read_body(reply: AWSResponse) -> None:
 
 
 def _location_of(region: str | None) -> bytes:
-    """Return the body that creates a bucket. S3 requires the region, except in its first one."""
+    """Return the body of the request that creates an S3 bucket in a region.
+
+    It is empty for us-east-1, since S3 requires a body only for the other regions.
+    """
     if region in (None, "us-east-1"):
         return b""
     configuration = ET.Element("CreateBucketConfiguration", xmlns=_NAMESPACE)
@@ -310,7 +322,10 @@ def _require_success(reply: AWSResponse) -> AWSResponse:
 
 
 def _document(reply: AWSResponse, name: str) -> ET.Element:
-    """Return the XML of a reply. A slow request can get an error after its status 200."""
+    """Parse an S3 reply as the XML element `name`, and raise OSError for anything else.
+
+    A slow request can get an error in its body after the status 200.
+    """
     document = _parse(_require_success(reply))
     if not document.tag.endswith(name):
         raise OSError(f"{_describe(reply)}, without a {name}")

@@ -10,7 +10,7 @@ _TIMEOUT_STATUSES = (408, 499)
 
 
 class ReplyError(OSError):
-    """A server has answered with an error, or a client has rejected its `reply`."""
+    """Raised if an S3 server has answered with an error, or its client rejected the `reply`."""
 
     def __init__(self, reply: Reply) -> None:
         super().__init__(reply.error.strip())
@@ -18,7 +18,7 @@ class ReplyError(OSError):
 
 
 class RefusalError(ReplyError, RefusedError):
-    """An error reply which proves that the request had no effect."""
+    """Raised for an S3 error reply which proves that the request had no effect."""
 
 
 class NoConnectionError(RefusedError, TimeoutError):
@@ -26,7 +26,10 @@ class NoConnectionError(RefusedError, TimeoutError):
 
 
 def raise_unless_ok(reply: Reply) -> Reply:
-    """Return a successful reply, or raise as a `Connection` must."""
+    """Return an S3 reply if it is a success, and otherwise raise a matching exception.
+
+    As for any `Connection`, that is a RefusedError only if the request certainly had no effect.
+    """
     if reply.ok:
         return reply
     if reply.is_lost and not reply.is_cut_short:
@@ -37,9 +40,9 @@ def raise_unless_ok(reply: Reply) -> Reply:
 
 
 def require_success(reply: Reply) -> None:
-    """Raise TimeoutError if there was no reply, and OSError if it was an error.
+    """Raise TimeoutError if an S3 request got no reply, and OSError if it got an error.
 
-    This never claims a refusal, because the caller's earlier requests may have had an effect.
+    This never raises RefusedError, because the caller's earlier requests may have had an effect.
     """
     if reply.is_lost and not reply.is_cut_short:
         raise TimeoutError(reply.error)
@@ -48,5 +51,5 @@ def require_success(reply: Reply) -> None:
 
 
 def is_denial(error: Exception) -> bool:
-    """Return whether a server does not allow a request, as for a lack of rights or of room."""
+    """Return whether an error means that S3 denied a request, as for lack of rights or space."""
     return isinstance(error, ReplyError) and error.reply.is_denied

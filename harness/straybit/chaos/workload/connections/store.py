@@ -25,47 +25,48 @@ OPERATION_TIMEOUT_S = 10.0
 
 
 class DataWatch(Protocol):
-    """Remembers what the user's own data in a store was like before a trial."""
+    """A snapshot of the user's own data in a store, to compare it before and after a trial."""
 
     @property
     def store(self) -> str:
-        """The name of the watched store."""
+        """The name of the store whose user data is compared before and after a trial."""
 
     def keep_resting(self) -> None:
-        """Read the data again, and forget the items that have changed.
+        """Read the user's data again, and exclude the items that have changed from the check.
 
         From now on, only values are compared.
         """
 
     def inspect_empty(self) -> int:
-        """Read the data on the new, empty nodes before a restore.
+        """Read the user's data on a store's new, empty nodes, before a backup is restored.
 
-        Return how many datasets lack something.
+        Return how many of the user's tables or other datasets lack something there.
         """
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Read the data again on the nodes that are not `away`, and return how it differs.
+        """Read the user's data again, and return how it differs from before the trial.
 
-        With `only`, it reads those datasets, and repeats its last answer about the others.
+        The nodes in `away` are skipped.
+        With `only`, it reads just those datasets, and repeats its last result for the others.
         """
 
 
 class UpdateWatch(Protocol):
-    """Remembers the values of the user's tables and files, which an update may move."""
+    """A snapshot of the user's rows and files, to find them again after an application update."""
 
     def keep_resting(self) -> None:
-        """Read the values again before the update, and keep only those that have not changed."""
+        """Read the user's values again before an update, and track only the unchanged ones."""
 
     def compare(self, *, has_recovered: bool) -> Sequence[OwnDataCheck]:
-        """Look for the remembered values everywhere, and return a check for each of their sources.
+        """Search all of an updated application's data for the values it had before.
 
-        Return a check for each place that they came from.
+        Return one result for each place that those values came from.
         """
 
 
 @dataclass(eq=False)
 class UsersProxy:
-    """A balancer or a pooler in front of a store."""
+    """One of the user's load balancers or connection poolers in front of a store."""
 
     name: str
     has_worked: bool = False
@@ -75,7 +76,10 @@ class UsersProxy:
 
 @dataclass(eq=False)
 class KeyPath:
-    """One way to write keys and read them back, and what a survey has found out about it."""
+    """A pair of operations that write and read a store's keys, and the nodes that take them.
+
+    It also records which nodes were found to be replicas or shards when read in that way.
+    """
 
     write: Kind
     read: Kind
@@ -98,20 +102,21 @@ class KeyPath:
 
     @property
     def is_usable(self) -> bool:
-        """Whether some node can be written, and some node can be read."""
+        """Whether some node of the store takes these writes, and some node these reads."""
         return bool(self.writers and self.readers)
 
     @property
     def reads_singly(self) -> bool:
-        """Whether each key takes a request, which can fail by itself."""
+        """Whether reading the store takes one request per key, each of which can fail alone."""
         return self.read is Kind.GET
 
 
 @dataclass(eq=False)
 class Store:
-    """One store of a system, which trials judge apart from all others. Close it after its last use.
+    """One store of the system under test: its nodes, and how to connect to them.
 
-    `nodes` has the kinds of operation that each node takes.
+    Trials judge each store separately. `nodes` has the kinds of operation that each node takes.
+    Close the store after its last use.
     """
 
     name: str
@@ -186,11 +191,11 @@ class Store:
         return KeyPath(write, read, self.nodes_with(write), self.nodes_with(read))
 
     def nodes_with(self, kind: Kind) -> tuple[str, ...]:
-        """Return the nodes that take a kind of operation."""
+        """Return the store's nodes that support a given kind of operation, such as GET."""
         return tuple(node for node, kinds in self.nodes.items() if kind in kinds)
 
     def part(self, name: str, nodes: Collection[str]) -> Store:
-        """Return some of the nodes as a store of their own."""
+        """Return a new `Store` that has only the given nodes of this one."""
         kinds = {node: kinds for node, kinds in self.nodes.items() if node in nodes}
         return replace(self, name=name, nodes=kinds)
 
@@ -201,42 +206,47 @@ class Store:
 
     @property
     def has_rotation(self) -> bool:
-        """Whether several servers take turns behind a node, so that requests must not overlap."""
+        """Whether a balancer spreads a node's requests over several servers in turn.
+
+        Requests must then not overlap, or they could miss some server.
+        """
         return self.server_count > 1
 
     def connection(
         self, node: str, timeout_s: float | None = None
     ) -> AbstractContextManager[Connection]:
-        """Return a context manager that lends a connection to a node.
+        """Return a context manager that lends a connection to one of the store's nodes.
 
-        A proxy chooses a node for each connection, so only a new one shows its current choice.
+        A user's proxy always gets a new connection: it chooses a node for each connection, so only
+        a new one shows its current choice.
         """
         if any(proxy.name == node for proxy in self.proxies):
             return closing(self.connect(node, timeout_s or self.timeout_s))
         return self._pool.lend(node, timeout_s or self.timeout_s)
 
     def review_room(self) -> str:
-        """Ask the nodes for their limits, and return why nothing may be written, or "".
+        """Ask the store's nodes for their resource limits; return why not to write, or "".
 
-        The idle connections of earlier trials are closed first if they would crowd out this one.
+        The idle connections of earlier trials are closed first if they would leave too few for this
+        one.
         """
         if self.room.is_crowded:
             self._pool.close_idle()
         return self.room.review()
 
     def explain(self, path: KeyPath, problem: str, *, advice: str = "") -> str:
-        """Return the message for a path that does not work before any fault."""
+        """Return the error message for a store whose writes or reads fail without any fault."""
         message = f"{self.name}: without any fault, {problem}"
         return ". ".join(filter(None, [message, advice or self.advice.get(path.read)]))
 
     @property
     def is_closed(self) -> bool:
-        """Whether the store is closed, and must no longer be used.
+        """Whether the store's connections are closed, so that it must no longer be used.
 
-        A test's own clients end with that test.
+        That happens to a store with a test's own clients when the test ends.
         """
         return self._pool.is_closed
 
     def close(self) -> None:
-        """Close all connections."""
+        """Close all of straybit's connections to the store."""
         self._pool.close()

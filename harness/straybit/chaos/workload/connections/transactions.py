@@ -22,9 +22,9 @@ class ReadOnlyError(RefusedError):
 
 
 class Committed(NamedTuple):
-    """The result of a committed transaction: the list that each read found.
+    """The result of a committed transaction: the stored list that each of its reads found.
 
-    A list that does not exist is empty.
+    A list that does not exist is read as empty.
     """
 
     lists: Sequence[Sequence[int]]
@@ -36,12 +36,12 @@ class Transactor(Connection):
 
     @abstractmethod
     def isolation(self) -> Isolation:
-        """Return the isolation level that the application gets, and what the store promises."""
+        """Return the isolation level that the application gets, and what each level guarantees."""
 
     @abstractmethod
     def transact(self, steps: Sequence[ListStep], level: str) -> Committed:
-        """Run the steps in their order as one transaction at that level, and commit it."""
+        """Run and commit one transaction of list reads and appends, at an isolation level."""
 
     @abstractmethod
     def read_lists(self, names: Sequence[str]) -> Committed:
-        """Read many lists from the node's own replica. Each has only committed values."""
+        """Read the committed values of many stored lists from the node's own replica."""

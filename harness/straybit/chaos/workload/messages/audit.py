@@ -26,7 +26,7 @@ QUIET_S = 5.0
 
 
 class TopicAudit:
-    """One audit of a topic, which requires every message acknowledged before it began."""
+    """Checks after a recovery that a broker's topic has every message acknowledged so far."""
 
     def __init__(self, topic: Topic, consumers: Consumers, audit: Audit) -> None:
         self._topic = topic
@@ -52,14 +52,14 @@ class TopicAudit:
     def _await_deliveries(self) -> None:
         """Wait briefly for the messages that are on their way to the consumers.
 
-        That time is no part of a recovery.
+        That wait does not count as recovery time.
         """
         awaited = self._topic.ledger.awaited
         keys = set(awaited)
         self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)
 
     def read(self) -> Owed:
-        """Go on reading each copy of the log that still lacks messages, as one pass."""
+        """Read further in each replica of a topic that lacks messages; return what is missing."""
         topic = self._topic
         errors = topic.read_each(self._unfinished.values())
         rejected = {node for node, error in errors.items() if isinstance(error, ChecksumError)}
@@ -86,7 +86,10 @@ class TopicAudit:
         return bool(topic.findings().dropped)
 
     def conclude(self) -> Owed:
-        """Read the topic a last time, and return what is still missing. The producers must rest."""
+        """Read a topic one last time after a recovery, and return what is still missing.
+
+        The producers must be paused.
+        """
         topic = self._topic
         for node in self._unfinished:  # it may have repaired what lies behind the reading
             self._unfinished[node] = topic.new_reading(node, TrialStage.RECOVERY)
@@ -102,9 +105,9 @@ class TopicAudit:
         return Owed(lag=list(self._find_lag_in(topic.findings())))
 
     def _find_lag_in(self, findings: TopicFindings) -> Iterator[Problem]:
-        """Yield a problem for each copy that is behind or unreadable, and for late consumers.
+        """Yield a problem for each lagging or unreadable replica of a topic, and late consumers.
 
-        A copy may always lack the newest messages.
+        A replica may always lack the newest messages.
         """
         for node, keys in findings.missing.items():
             if any(findings.sent[key].ended < self._audit.since for key in keys):
@@ -117,7 +120,7 @@ class TopicAudit:
 
 
 def sweep(topic: Topic) -> None:
-    """Read the whole log in a storm's last round, and reopen the sends that a copy lacks."""
+    """Read a whole topic at the end of a storm, and mark missing messages to be checked again."""
     ledger = topic.ledger
     suspects = {}
     for node in topic.layout.readers:

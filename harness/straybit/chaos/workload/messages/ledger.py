@@ -21,7 +21,7 @@ MAX_QUOTED_BYTES = 40
 
 
 class MessageLedger:
-    """The log of one topic, with the messages that are settled or still awaited.
+    """Tracks a topic's logged requests, and which messages are undelivered or already checked.
 
     Hold `lock` from a call of `unsettled` until its result is in the `log`.
     """
@@ -39,7 +39,7 @@ class MessageLedger:
         self._earlier_strays = frozenset(topics.strays)
 
     def name(self, messages: Iterable[Message]) -> list[LoggedMessage]:
-        """Return the messages as the log has them, apart from those of earlier trials."""
+        """Convert a broker's messages into log entries, leaving out those of earlier trials."""
         named = []
         for value, position in messages:
             key = key_of_message(value)
@@ -51,7 +51,10 @@ class MessageLedger:
         return named
 
     def unsettled(self, messages: Iterable[LoggedMessage]) -> list[LoggedMessage]:
-        """Return the messages that this round has to judge, and reopen any that have moved."""
+        """Return those messages that no earlier round of a storm has already checked.
+
+        A checked message that is now at another offset is returned, too, and is checked again.
+        """
         own = []
         for message in messages:
             send = self.settled.get(message.key)
@@ -62,7 +65,7 @@ class MessageLedger:
         return own
 
     def note_acknowledged(self, keys: Iterable[str]) -> None:
-        """Record that these keys were acknowledged, and await their delivery.
+        """Record that a broker has acknowledged these messages, so their delivery is expected.
 
         A delivery may come before the acknowledgement.
         """
@@ -70,19 +73,19 @@ class MessageLedger:
             self.awaited.update(key for key in keys if key not in self._delivered)
 
     def note_delivered(self, messages: Iterable[LoggedMessage]) -> None:
-        """Record that these messages were delivered, so that they are no longer awaited."""
+        """Record that a consumer has received these messages, so they are no longer expected."""
         with self.lock:
             for message in messages:
                 self._delivered.add(message.key)
                 self.awaited.discard(message.key)
 
     def undelivered(self, keys: Iterable[str]) -> set[str]:
-        """Return the keys that no consumer has got, whether or not they were acknowledged."""
+        """Return those message keys that no consumer has received, acknowledged or not."""
         with self.lock:
             return {key for key in keys if key not in self._delivered}
 
     def reopen(self, send: Operation, *, was_read: bool) -> None:
-        """Put a send that an earlier round has judged back into the log, to be checked again."""
+        """Put messages that an earlier storm round has checked back into the log, to recheck."""
         with self.lock:
             request = Send(send.key, was_delivered=True, was_read=was_read)
             self.log.add(msgspec.structs.replace(send, request=request))
@@ -90,9 +93,9 @@ class MessageLedger:
                 del self.settled[message.key]
 
     def settle_until(self, event: int) -> None:
-        """Take the sends that ended before an event out of the log, with all that refers to them.
+        """Mark the messages sent before an event number as checked, and drop them from the log.
 
-        One stays if some of its messages are still awaited. No read may be in progress.
+        A send stays in the log if any of its messages is undelivered. No read may be in progress.
         """
         with self.lock:
             operations = self.log.operations()
@@ -118,21 +121,21 @@ class MessageLedger:
 
 
 def at_position(key: str, position: Position | None) -> LoggedMessage:
-    """Return the log's entry for a key at a position, if it has one."""
+    """Return a message's entry for the request log, with its partition and offset if known."""
     return LoggedMessage(key) if position is None else LoggedMessage(key, *position)
 
 
 def _has_moved(message: LoggedMessage, send: Operation) -> bool:
-    """Return whether a message is at another offset than its send was told.
+    """Return whether a message is now at another offset than the broker acknowledged.
 
-    The keys of a batch have consecutive numbers.
+    This relies on the keys of a batch having consecutive numbers.
     """
     acknowledged = send.messages[split_key(message.key)[1] - split_key(send.key)[1]]
     return None not in (acknowledged.offset, message.offset) and acknowledged != message
 
 
 def is_quoted(message: LoggedMessage) -> bool:
-    """Return whether a message has a value that is not that of any key."""
+    """Return whether a logged message has a value that straybit never sends, such as garbage."""
     return message.key[0] in "'\""
 
 

@@ -18,7 +18,7 @@ BROKER_TIMEOUT_S = 30.0
 
 
 class MessageRehearsal(Rehearsal):
-    """Follows a few messages to each copy and to the consumers."""
+    """Tests without a fault that a broker gets messages to each replica and to consumers."""
 
     @override
     def survey(self) -> None:

@@ -22,9 +22,9 @@ A new group first elects.
 
 
 def seed(topic: Topic, consumers: Consumers, timeout_s: float) -> None:
-    """Create the topic, and follow some messages to each copy and to the running consumers.
+    """Create a topic, and check that some messages reach each replica and the consumers.
 
-    Raises NotReadyError.
+    The consumers keep running. Raises NotReadyError if the check fails.
     """
     if not topic.layout.writers:
         raise NotReadyError("all nodes are down")
@@ -39,7 +39,10 @@ def seed(topic: Topic, consumers: Consumers, timeout_s: float) -> None:
 
 
 def send_first_messages(topic: Topic, timeout_s: float) -> None:
-    """Send through all nodes until some messages are acknowledged. Raises NotReadyError."""
+    """Send messages through all of a broker's nodes until a few are acknowledged.
+
+    Raises NotReadyError if that takes too long.
+    """
     enough = len(topic.acknowledged) + SEED_MESSAGES
 
     def send() -> Iterator[str]:
@@ -54,7 +57,7 @@ def send_first_messages(topic: Topic, timeout_s: float) -> None:
 
 
 def fill_reserve(topic: Topic, consumers: Consumers) -> None:
-    """Send a queue enough messages to wait in it, so that a fault has some to lose."""
+    """Fill a queue with messages that stay unconsumed, so that a fault has some to lose."""
     consumers.is_draining = False
     lacking = consumers.reserve - len(topic.ledger.awaited)
     for node in sorted(topic.accepting)[:1] if lacking > 0 else ():
@@ -76,9 +79,9 @@ def _create(topic: Topic, node: str) -> Iterator[str]:
 
 
 def _find_copies(topic: Topic) -> list[str]:
-    """Find the nodes that keep a copy of the log, and return their problems.
+    """Find the broker nodes that keep a replica of a topic; return why any cannot show it.
 
-    Only a node that says that it keeps no copy is left out.
+    A node is left out only if it says that it keeps no replica.
     """
     layout = topic.layout
     readings = [LogReading(node, TrialStage.BASELINE) for node in layout.readers]

@@ -43,15 +43,15 @@ PROBE_S = 2.0
 
 
 class NoCopyError(OSError):
-    """Raised if a node is not among those that keep the topic."""
+    """Raised if a broker node keeps no replica of the topic that is read."""
 
 
 @dataclass
 class LogReading:
-    """How far the log has been read through a node, and the `keys` that it has shown.
+    """The progress of reading a topic's log through one node, and the message `keys` seen.
 
-    A probe reads only as far as the `wanted` messages. Since it reads the same messages again
-    and again, it logs only the values that nobody sent.
+    A probe reads only as far as the `wanted` messages.
+    Since it reads the same messages again and again, it logs only the values that nobody sent.
     """
 
     node: str
@@ -63,7 +63,7 @@ class LogReading:
 
     @property
     def has_passed_wanted(self) -> bool:
-        """Whether this is a probe's reading that has passed all its `wanted` messages."""
+        """Whether a probe has read a topic's log past all the messages that it looks for."""
         return self.wanted is not None and all(
             message.offset is not None and message.offset < self.offsets.get(message.partition, 0)
             for message in self.wanted
@@ -71,7 +71,10 @@ class LogReading:
 
 
 class Topic(UniqueValues):
-    """The test's topic in one broker, during one trial or storm. Thread-safe."""
+    """Sends, consumes and reads the messages of a test's topic in one broker. Thread-safe.
+
+    An instance serves one trial or storm.
+    """
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self.store = store
@@ -107,7 +110,7 @@ class Topic(UniqueValues):
         return StoreLog(self.layout, self.operations())
 
     def findings(self) -> TopicFindings:
-        """Return what the checker says about the log so far."""
+        """Return the checker's results on the topic's messages, from the requests so far."""
         return TopicFindings(self.layout, self.operations())
 
     @contextmanager
@@ -118,7 +121,7 @@ class Topic(UniqueValues):
     # -- producers ---------------------------------------------------------------------------------
 
     def create(self, node: str) -> None:
-        """Create the topic, or do so again after a restart has removed it.
+        """Create the test's topic in the broker, or do so again if a restart has removed it.
 
         Raises the client's errors.
         """
@@ -128,7 +131,7 @@ class Topic(UniqueValues):
             self.name = self.store.topics.ensure(connection)
 
     def is_gone(self) -> bool:
-        """Return whether sends are refused, and every node says that it has no such topic."""
+        """Return whether a broker has lost the topic: sends are refused, and no node knows it."""
         is_refused = self._was_refused and not self.accepting
         return is_refused and all(map(self._is_unknown_to, self.store.nodes))
 
@@ -156,7 +159,7 @@ class Topic(UniqueValues):
     def write_through(
         self, nodes: Sequence[str], stage: TrialStage = TrialStage.FAULT
     ) -> list[Attempt]:
-        """Send one message through each of these nodes, all at once."""
+        """Send one message to the topic through each of the given nodes, concurrently."""
         return on_each(lambda node: self.write(node, stage), nodes, self.clock)
 
     def _new_keys(self, count: int) -> list[str]:
@@ -182,11 +185,11 @@ class Topic(UniqueValues):
     # -- consumers ---------------------------------------------------------------------------------
 
     def new_consumer(self, node: str) -> BrokerConnection:
-        """Return a connection for `consume`, which the caller closes."""
+        """Open a connection to a broker node for consuming messages. The caller must close it."""
         return BrokerConnection.of(self.store.connect(node, self.store.timeout_s))
 
     def consume(self, node: str, consumer: BrokerConnection) -> int:
-        """Receive, log and acknowledge messages, in this order, and return their number.
+        """Receive messages from a broker, log them, acknowledge them, and return their number.
 
         Raises the client's errors.
         """
@@ -206,7 +209,7 @@ class Topic(UniqueValues):
         return len(received)
 
     def ask_for_backlog(self, nodes: Sequence[str]) -> None:
-        """Ask these nodes in turn whether messages are left, and log the first answer."""
+        """Ask broker nodes in turn whether undelivered messages are left; log the first answer."""
         for node in nodes:
             with suppress(Exception):  # the log has it
                 self._ask_for_backlog(node)
@@ -220,7 +223,7 @@ class Topic(UniqueValues):
     # -- the log -----------------------------------------------------------------------------------
 
     def read_on(self, reading: LogReading) -> None:
-        """Continue a reading to the end of the log. Raises the client's errors."""
+        """Continue reading a topic's log through one node, to its end. Raises client errors."""
         recorder = replace(self._recorder, node=reading.node, stage=reading.stage)
         empty_pages = 0
 
@@ -247,7 +250,7 @@ class Topic(UniqueValues):
                     return
 
     def read_each(self, readings: Collection[LogReading]) -> dict[str, Exception]:
-        """Continue all these readings at once, and return the errors by node."""
+        """Continue reading a topic's log through several nodes at once; return errors by node."""
         errors = {}
 
         def read(reading: LogReading) -> None:
@@ -260,7 +263,10 @@ class Topic(UniqueValues):
         return errors
 
     def new_reading(self, node: str, stage: TrialStage) -> LogReading:
-        """Return a new reading from the start of the log. In a storm, it skips what is settled."""
+        """Return a cursor for reading a topic's log through a node, from the start.
+
+        In a storm, it skips the messages that earlier rounds have checked.
+        """
         reading = LogReading(node, stage)
         for send in self.findings().sends if self.ledger.settled else ():
             for message in send.messages:
@@ -293,15 +299,15 @@ class Topic(UniqueValues):
         return keys - reading.keys
 
     def keys_of_run(self) -> list[str]:
-        """Return the keys of the current `run`, even if their send has failed or is still open."""
+        """Return the keys of all messages that this workload tried to send to its topic."""
         digits = digits_of(self.run)
         return [key for key in self.findings().sent if split_key(key)[0] == digits]
 
     @override
     def keys_for_rot(self) -> list[str]:
-        """Return the keys whose damage a later read would meet.
+        """Return the keys of messages that bit rot may target, since they will be read later.
 
-        In a queue, these are newly sent ones, which no consumer has fetched.
+        In a queue, this sends new messages, which no consumer has fetched.
         """
         if not self.layout.is_queue:
             return list(self.acknowledged)
@@ -312,9 +318,9 @@ class Topic(UniqueValues):
 
     @override
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
-        """Read some keys for a probe, and return the reading.
+        """Probe a broker node for the given messages, and return which are missing or changed.
 
-        That consumes a queue, whose losses are left to the audit.
+        Probing a queue consumes its messages, so its losses are only reported after the recovery.
         """
         began, since = self.clock.now(), next_event()
         missing: Collection[str] = ()

@@ -31,11 +31,10 @@ FAVOUR_S = 2.0
 
 
 class Producers:
-    """The producers of a topic, which send until the pacer is closed.
+    """The background producers of a broker's topic, which send until they are stopped.
 
-    A node whose last send has failed gets single messages.
-
-    `is_within_limits` gets the number of writes so far.
+    A node whose last send has failed gets single messages instead of batches.
+    `is_within_limits` gets the number of writes so far, and says whether to go on.
     """
 
     def __init__(
@@ -71,13 +70,13 @@ class Producers:
         return min(rate, STORM_SHARE * allowed / conditions.storm_s)
 
     def start(self, pacer: Pacer) -> None:
-        """Start the producers, or start them again after a pause."""
+        """Start the topic's producers in the background, or start them again after a pause."""
         for node in (*self._topic.layout.writers, *self._topic.layout.proxies):
             pacer.repeat(partial(self._send, node), after_s=0)
 
     @contextmanager
     def held(self) -> Iterator[None]:
-        """Pause the producers during the block."""
+        """Pause the topic's producers during the `with` block."""
         self._is_held = True
         try:
             yield
@@ -115,12 +114,12 @@ class Producers:
 
 
 class Consumers:
-    """The consumers of a topic, which form one group.
+    """The background consumers of a broker's topic, which form one consumer group.
 
-    They outlast the producers, and so have a pacer of their own.
+    They outlast the producers, and so have a scheduler of their own.
 
-    Consumers that keep up would leave a queue empty, with nothing to lose. So they leave a
-    `reserve` of messages in it, unless it `is_draining`.
+    Consumers that keep up would leave a queue empty, with nothing to lose.
+    So they leave a `reserve` of messages in it, unless `is_draining` is true.
     """
 
     def __init__(self, topic: Topic) -> None:
@@ -137,7 +136,7 @@ class Consumers:
         self._favoured_until = -math.inf
 
     def start(self) -> None:
-        """Start the consumers; safe to call twice."""
+        """Start the topic's consumers in the background; safe to call twice."""
         if self._pacer is not None:
             return
         pacer = self._pacer = Pacer(self._topic.clock)
@@ -146,13 +145,13 @@ class Consumers:
             pacer.repeat(partial(self._consume, node, consumer), after_s=0)
 
     def stop(self) -> None:
-        """Stop the consumers; safe to call twice."""
+        """Stop the topic's background consumers; safe to call twice."""
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
 
     def favour(self, node: str, keys: Iterable[str]) -> None:
-        """Let only one node's consumer take these messages, and those that are waiting now."""
+        """Let only one node's consumer receive the given messages, and all undelivered ones."""
         ledger = self._topic.ledger
         with ledger.lock:
             self._favourite = node

@@ -43,7 +43,10 @@ MAX_FAILURES = 2
 
 
 class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWatcher):
-    """Sends and consumes messages through every node. `checkers/messages/` judges them."""
+    """The workload for brokers, which sends and consumes messages through every node.
+
+    The modules in `checkers/messages/` judge the results.
+    """
 
     _audit: TopicAudit
 
@@ -63,9 +66,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """Create the topic, send the first messages, and return the workload.
+        """Create a topic, send its first messages, and return the workload for the broker.
 
-        The consumers run from now on, until `stop`.
+        The consumers run from now on, until `stop` is called.
         """
         workload = cls(store, opening.clock)
         layout = workload.layout
@@ -81,9 +84,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def resumed(self) -> Self:
-        """Return a workload that goes on with this topic, on a system that is broken already.
+        """Return a workload that reuses this broker topic, for a system that is already broken.
 
-        After harm, only new messages are required.
+        If messages were harmed, only new ones must survive.
         """
         workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
         layout = layout_for_next_round(self.layout, first_event=workload.layout.first_event)
@@ -116,9 +119,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def follow_flip(self, receiver: str) -> None:
-        """Let the consumer on the flip's receiver take the latest messages of a queue.
+        """Have the node that received a flip deliver a queue's latest messages to its consumer.
 
-        A queue delivers each message once, from only one of its copies.
+        A queue delivers each message once, from only one of its replicas.
         """
         for node in self.layout.writers if self.layout.is_queue else ():
             if node in (receiver, f"{receiver}#1"):  # the first replica has both names
@@ -167,15 +170,18 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the surviving nodes take and deliver messages again.
+        """Return a function that tells whether a broker's surviving nodes take and deliver again.
 
-        A follower may not show its last messages before it leads.
+        Reading them is not enough: a follower may not show its last messages before it leads.
         """
         return self.watch_survivors(dead)
 
     @override
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
-        """Return a check that the other nodes take a new message, and deliver all up to it."""
+        """Return a function that tells whether a broker works through the nodes not in `down`.
+
+        They must accept a new message, and deliver all messages up to that one.
+        """
         survivors = [node for node in self.layout.writers if node not in down]
         if not survivors:
             return lambda: True
@@ -209,9 +215,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def find_new_harm(self) -> Iterator[str]:
-        """Yield a line for each copy of a log that lacks messages since the audit.
+        """Yield a line for each replica of a topic that has lost messages since the last trial.
 
-        The audit has left nothing in a queue.
+        A queue is not checked, since that trial's final check has emptied it.
         """
         findings = self.topic.findings()
         for node in sorted(set(self.layout.replicas) - findings.unreadable.keys()):
@@ -222,9 +228,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def next_round(self, round_: NextRound) -> None:
-        """Begin the next round of a storm, and settle the messages of the last one.
+        """Begin a storm's next round on a broker, and set the last round's messages aside.
 
-        Only the last round reads the messages of the earlier ones again.
+        Only the storm's final round reads the messages of the earlier ones again.
         """
         super().next_round(round_)
         topic = self.topic

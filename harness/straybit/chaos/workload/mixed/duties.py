@@ -24,9 +24,10 @@ NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
 
 
 class KindSender:
-    """Sends one kind of operation, with keys that are never judged. See `Send`.
+    """Probes whether a store's nodes take one kind of request, using keys that are not judged.
 
-    An attempt has to meet every server behind its node, so it is several operations in a row.
+    An instance is a `Send` function.
+    One attempt has to reach every server behind its node, so it is several requests in a row.
     With `is_fresh`, each key has no value yet, so a put overwrites nothing.
     """
 
@@ -37,7 +38,7 @@ class KindSender:
         self._failures: Counter[str] = Counter()
 
     def __call__(self, nodes: Sequence[str]) -> list[Attempt]:
-        """Try the operation once through each of these nodes."""
+        """Try one kind of request through each of the given nodes, and return the results."""
         keys = self._keys
         return on_each(self._attempt, nodes, keys.clock, in_turn=keys.store.has_rotation)
 
@@ -80,7 +81,7 @@ class KindSender:
             raise OSError("it is acknowledged, but has no effect")
 
     def _are_shown(self, requests: KeyRequests, values: Mapping[HotKey, str | None]) -> bool:
-        """Return whether the node that has taken these writes shows them."""
+        """Return whether a node that has just taken some writes returns their values."""
         takes_reads = Kind.GET in self._keys.store.nodes[requests.recorder.node]
         return takes_reads and all(requests.get(key) == value for key, value in values.items())
 
@@ -93,11 +94,10 @@ def find_duties(
     has_followers: bool,
     cut_off: Collection[str],
 ) -> Iterator[Duty]:
-    """Yield the kinds of operation that must work after a fault, each with its nodes.
+    """Yield the kinds of request that must work again after a fault, each with its nodes.
 
-    The audit itself shows whether reads do.
-
-    If every node takes a kind now, each must take it again. Otherwise roles may change.
+    Plain reads are left out, since reading the data back tests those.
+    If every node takes a kind now, each must take it again. Otherwise the nodes' roles may change.
     """
     for kind in kinds:
         if kind is Kind.GET:

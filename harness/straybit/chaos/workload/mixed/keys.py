@@ -32,7 +32,7 @@ MAX_MASKED_BYTES = 4096
 class HotKey:
     """A key that the mixed workload overwrites, and the values that it has had.
 
-    Each value is unique, and so is the size of each padded one.
+    Each value is unique. So is the size of each padded value, which identifies it in a listing.
     """
 
     def __init__(self, run: int, number: int) -> None:
@@ -50,7 +50,10 @@ class HotKey:
         self._names: dict[str | int, str] = {}
 
     def new_value(self, size: int = 0) -> tuple[str, bytes]:
-        """Return the name and the bytes of a value of about this size; with 0, a short text."""
+        """Make a new value for a hot key, and return its label, such as `v7`, and its bytes.
+
+        The value has about `size` bytes. With 0, it is a short text.
+        """
         number = next(self._numbers)
         name = f"v{number}"
         self._sizes[name] = size + number if size else 0
@@ -59,16 +62,16 @@ class HotKey:
         return name, body
 
     def body_of(self, name: str) -> bytes:
-        """Return the bytes of the value with this name."""
+        """Return the bytes of the hot key's value that has a given label, such as `v7`."""
         text = self.name + name
         return text.encode() + payload(0, text, max(0, self._sizes[name] - len(text)))
 
     def has_value(self, name: str | None) -> bool:
-        """Return whether `new_value` has returned this name."""
+        """Return whether a label such as `v7` belongs to a value that was made for this key."""
         return name in self._sizes
 
     def name_of(self, body: bytes | None) -> str | None:
-        """Return the name of a value, or a description of any other bytes."""
+        """Return the label, such as `v7`, of bytes read from a key, or describe unknown bytes."""
         if body is None:
             return None
         digest = digest_of(body)
@@ -81,12 +84,12 @@ class HotKey:
         return f"{len(body):,} bytes with the digest {digest} ({beginning}...)"
 
     def name_of_size(self, size: int) -> str:
-        """Return the name of the value with this size in a listing, or else the size as text."""
+        """Return the label of the key's value that has a listed size, or else the size as text."""
         return self._names.get(size, f"{size:,} bytes")
 
 
 class KeyPool:
-    """Chooses the key for each operation. Thread-safe."""
+    """Chooses the key for each request of the mixed workload. Thread-safe."""
 
     def __init__(self, run: int, now: Callable[[], float]) -> None:
         self.all: list[HotKey] = []
@@ -100,7 +103,7 @@ class KeyPool:
         self._lock = threading.RLock()
 
     def new_key(self) -> HotKey:
-        """Return a key that nobody has used."""
+        """Return a new key for the mixed workload, which nobody has used."""
         with self._lock:
             self.all.append(HotKey(self._run, len(self.all)))
             return self.all[-1]
@@ -110,7 +113,10 @@ class KeyPool:
         return self.all[number_of_hot_key(name)]
 
     def for_write(self, dice: random.Random) -> HotKey:
-        """Return a hot key to write, and count that write. Call `end_write` afterwards."""
+        """Choose a hot key for a client to write, and count that write.
+
+        Call `end_write` afterwards.
+        """
         with self._lock:
             key = self._begin_write(self._any_hot(dice))
             self._writes_left[key] -= 1
@@ -120,23 +126,26 @@ class KeyPool:
             return key
 
     def for_read(self, dice: random.Random) -> HotKey:
-        """Return a hot key or, as often, the last one written, which is the likeliest to lag."""
+        """Choose a key for a client to read: a random hot key, or the last one written.
+
+        Both are equally likely. The last one written is the likeliest to be stale.
+        """
         with self._lock:
             hot = self._any_hot(dice)
         return dice.choice([hot, self.last_written or hot])
 
     def take_cold(self) -> HotKey | None:
-        """Take a cold key, which has rested, for its last write, if any is left.
+        """Choose a key that was written once and then left alone, for its last write.
 
-        See `for_write`.
+        Return None if no such *cold* key is left. Call `end_write` afterwards.
         """
         with self._lock:
             return self._begin_write(self.cold.pop(0)) if self.cold else None
 
     def new_cold(self) -> HotKey:
-        """Return a new key that gets one write and then rests as a cold key.
+        """Return a new key to write once and then leave alone until a fault is active.
 
-        See `for_write`.
+        Such a key is called *cold*. Call `end_write` afterwards.
         """
         with self._lock:
             return self._begin_write(self.new_key())
@@ -146,37 +155,40 @@ class KeyPool:
         return key
 
     def end_write(self, key: HotKey, *, is_cold: bool = False) -> None:
-        """Note that a write has ended, however it did."""
+        """Record that a client's write to a key has ended, whether or not it succeeded."""
         with self._lock:
             self._writers -= Counter([key])
             if is_cold:
                 self.cold.append(key)
 
     def names_in_use(self) -> set[str]:
-        """Return the keys that are cold, or that a client is writing."""
+        """Return the keys that a client is writing, or that are kept for a write during a fault."""
         with self._lock:
             return {key.name for key in (*self.cold, *self._writers)}
 
     def neighbours(self, key: HotKey) -> list[HotKey]:
-        """Return the keys whose names differ from this one's only in their last character."""
+        """Return the mixed workload's keys that one listing shows together with a given key.
+
+        Their names differ only in the last character.
+        """
         first = key.number - key.number % KEYS_PER_LISTING
         return self.all[first : first + KEYS_PER_LISTING]
 
     def retire(self, key: HotKey) -> None:
-        """Stop choosing a key for new writes."""
+        """Stop choosing a hot key for new writes, so that it keeps its value for the checks."""
         with self._lock:
             self._writes_left.pop(key, None)
             self._hot_since.pop(key, None)
 
     def retire_hot(self) -> int:
-        """Stop writing the current hot keys, and return the number of the next key."""
+        """Stop writing the current hot keys, and return the number that the next key will get."""
         with self._lock:
             self._writes_left.clear()
             self._hot_since.clear()
             return len(self.all)
 
     def retire_all(self) -> None:
-        """Write none of the keys so far again."""
+        """Stop writing all existing keys of the mixed workload, so that they keep their values."""
         with self._lock:
             self.cold.clear()
             self.retire_hot()

@@ -13,7 +13,11 @@ from straybit.chaos.workload.protocol import NotReadyError, Opening
 
 
 def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
-    """Return a layout for the whole store, or for each shard. See `Workload.open` for errors."""
+    """Return which nodes the mixed workload should write and read, for a store or each shard.
+
+    Raises NotReadyError if the store loses data without a fault, and TargetError for a wrong
+    description.
+    """
     path = store.application_path
     groups = _writers_by_readers(path, _find_replicas(store, opening))
     if not groups:
@@ -36,9 +40,9 @@ def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
 
 
 def _find_replicas(store: Store, opening: Opening) -> Collection[str]:
-    """Return the nodes that show every key to an application.
+    """Return the nodes of a store through which an application can read every key.
 
-    Reading each key takes long, so the survey is left to the first trial that needs it.
+    Finding them takes long, as it reads each key, so that is left to the first trial that needs it.
     """
     for layout in opening.layouts:
         if not layout.reads_own_copies:

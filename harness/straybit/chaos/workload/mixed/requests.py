@@ -30,9 +30,9 @@ READERS_PER_NODE = 8
 
 @dataclass(frozen=True)
 class KeyRequests:
-    """The requests of one client of the mixed workload, each of which is logged.
+    """Sends and logs the requests of one client of the mixed workload.
 
-    Methods name values as the log does, and raise the errors of the client.
+    Methods refer to values by their labels, such as `v7`, and raise the errors of the client.
     """
 
     connection: KeyConnection
@@ -43,7 +43,10 @@ class KeyRequests:
     def write(
         self, kind: Kind, key: HotKey, *, size: int = SMALL_BYTES, expected: str | None = None
     ) -> str | None:
-        """Change a key, and return its new value. Only If-Match has an `expected` one."""
+        """Write or delete a hot key, and return the label of its new value, or None.
+
+        `expected` is only for a conditional write with If-Match.
+        """
         connection, call = self.connection, self.recorder.call
         self.room.take(1, size if self.has_objects else SMALL_BYTES)
         if kind is Kind.DELETE:
@@ -65,14 +68,14 @@ class KeyRequests:
         return value
 
     def get(self, key: HotKey) -> str | None:
-        """Return the value of a key."""
+        """Read a hot key, and return the label of its value, such as `v7`, or None if absent."""
         value = self.recorder.get(key.name, lambda: key.name_of(self.connection.get(key.name)))
         if key.has_value(value):
             key.last_value = value
         return value
 
     def list(self, neighbours: Sequence[HotKey]) -> Mapping[str, str | None]:
-        """List these keys, and return the value of each one that exists."""
+        """List hot keys in the store by their prefix, and return the label of each one's value."""
 
         def send() -> dict[str, str | None]:
             sizes = Lister.of(self.connection).list_sizes(neighbours[0].name[:-1])
@@ -96,7 +99,7 @@ class LoggedKeys:
     def requests(
         self, node: str, stage: TrialStage, timeout_s: float = OPERATION_TIMEOUT_S
     ) -> Iterator[KeyRequests]:
-        """Yield a client that sends and logs requests through one node."""
+        """Yield a client that sends and logs the mixed workload's requests through one node."""
         recorder = Recorder(
             self.log, self.clock.now, Origin.MIXED, node=node, store=self._name, stage=stage
         )
@@ -107,7 +110,10 @@ class LoggedKeys:
     def read_back(
         self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
     ) -> None:
-        """Call `read` for each key name through each node. Only the log has the errors."""
+        """Read hot keys back after a recovery, by calling `read` for each node and key.
+
+        Errors are logged, and not raised.
+        """
 
         def read_share(share: tuple[str, Sequence[str]]) -> None:
             node, own_names = share

@@ -30,7 +30,7 @@ SAMPLE_SIZE = 4
 
 
 class HotKeyRounds:
-    """The bookkeeping of the hot keys in the current round of a storm, or in a plain trial."""
+    """Tracks which hot keys belong to the current round of a storm, or to a single trial."""
 
     def __init__(self, keys: LoggedKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)
@@ -44,13 +44,13 @@ class HotKeyRounds:
         self._suspects: list[Operation] = []
 
     def own_keys(self) -> list[HotKey]:
-        """Return the keys that the round may have written."""
+        """Return the hot keys that the current trial or storm round may have written."""
         if self._audited is not None:
             return self._audited
         return [*self._carried, *self._pool.all[self._first_new :]]
 
     def operations(self) -> list[Operation]:
-        """Return the log of the round."""
+        """Return the mixed workload's logged requests for the current trial or storm round."""
         operations = self._keys.log.operations()
         if self._audited is None and not self._first_new:
             return operations
@@ -58,14 +58,14 @@ class HotKeyRounds:
         return list(filter(None, (_restrict(operation, names) for operation in operations)))
 
     def close(self) -> None:
-        """Close the round's set of keys, and leave all further ones to the next round."""
+        """Fix the set of hot keys that a storm round checks; later ones belong to the next."""
         self._first_unaudited = self._pool.retire_hot()
         written = {write.key for write in filter(_is_write, self._keys.log.operations())}
         candidates = [*self._carried, *self._pool.all[self._first_new : self._first_unaudited]]
         self._audited = [key for key in candidates if key.name in written]
 
     def begin(self, round_: NextRound, layout: StoreLayout) -> None:
-        """Begin a storm's next round: archive settled keys, and choose some to read again.
+        """Begin a storm's next round: archive finished hot keys, and pick some to recheck.
 
         In the last round, no write may be in progress.
         """
@@ -125,7 +125,7 @@ def _is_write(operation: Operation) -> bool:
 
 
 def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
-    """Return the part of an operation that is about these keys."""
+    """Return a logged request reduced to the given keys, or None if it concerns none."""
     request = operation.request
     if not isinstance(request, List):
         return operation if request.key in names else None
@@ -135,7 +135,7 @@ def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
 
 
 def _as_plain_write(write: Operation) -> Operation:
-    """Return a write without its condition, for the archive.
+    """Return a logged write without its compare-and-set condition, for later storm rounds.
 
     Its own round has judged the condition, so only the effect matters.
     """

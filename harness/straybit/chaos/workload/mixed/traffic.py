@@ -63,9 +63,10 @@ ADAPTATION = 0.1
 
 
 class Pace:
-    """The pace at which the clients together send about as much as one could in a row.
+    """Spaces out the mixed workload's clients, so that they send no more than one busy client.
 
-    A command takes a whole processor. The pauses are random, so operations overlap all the same.
+    A client that runs a command takes a whole processor.
+    The pauses are random, so requests still overlap.
     """
 
     def __init__(
@@ -76,21 +77,24 @@ class Pace:
         self._clients = clients
 
     def adapt_to(self, took_s: float) -> None:
-        """Adjust the pace to the time that an operation took.
+        """Adjust the clients' request rate to the time that the latest request took.
 
-        One operation that a fault held up changes little.
+        A single request that a fault delayed changes the rate only a little.
         """
         change_s = min(took_s - self._operation_s, 2 * self._operation_s)
         self._operation_s += ADAPTATION * change_s
 
     def draw_pause_s(self, dice: random.Random) -> float:
-        """Return the time between two operations of one client."""
+        """Return a random pause in seconds between two requests of one workload client."""
         return dice.uniform(0, 2 * self._clients * max(self._operation_s, 1 / self._max_per_s))
 
 
 @dataclass
 class SteadyClients:
-    """The clients of one store. They use the kinds that have worked in the `tryout`."""
+    """The background clients of the mixed workload on one store.
+
+    They send only the kinds of request that have worked without a fault, which `tryout` lists.
+    """
 
     keys: LoggedKeys
     layout: StoreLayout
@@ -101,7 +105,7 @@ class SteadyClients:
     """The start of the latest successful operation of each kind through each node."""
 
     def start(self, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]) -> None:
-        """Run the clients until `pacer` is closed."""
+        """Run the mixed workload's clients in the background, until `pacer` is closed."""
         clients = list(self._connect(pacer, conditions.has_fault))
         pace = Pace(
             self.tryout.usual_read_s,
@@ -118,15 +122,15 @@ class SteadyClients:
             pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
 
     def _max_per_s(self) -> float:
-        """Return the most operations a second.
+        """Return the most requests a second that the mixed workload sends to a store.
 
-        More operations on so few keys would only make the search for an order too long.
+        More requests on so few keys would only make the check of linearizability too slow.
         """
         load = self.keys.store.load
         return min(MAX_OPERATIONS_PER_S, (load and load.rate) or math.inf)
 
     def _send_next(self, client: _Client, pace: Pace) -> float:
-        """Send a client's next operation, and return the pause before the one after it."""
+        """Send a workload client's next request, and return how long it should then pause."""
         began = self.keys.clock.now()
         is_answered = client.send_next()
         took_s = self.keys.clock.now() - began
@@ -183,7 +187,7 @@ class _Client:
     """The kind of operation that the client's last one has shown to work."""
 
     def send_next(self) -> bool:
-        """Send one random operation, and return whether it got an answer."""
+        """Send one random request of the mixed workload, and return whether it was answered."""
         (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
         keys = self.keys
         self.proven_kind = None
@@ -201,9 +205,9 @@ class _Client:
         return False
 
     def _write_cold_key(self) -> bool:
-        """Write a cold key: overwrite or delete one during a fault, or else add a new one.
+        """Write one of the keys that get only two writes, and return whether there was one.
 
-        Return whether there was a write.
+        Without a fault, this adds such a *cold* key. During a fault, it overwrites or deletes one.
         """
         keys = self.keys
         if self.has_fault():
@@ -216,7 +220,7 @@ class _Client:
         return True
 
     def _write(self, kind: Kind, key: HotKey, *, makes_cold: bool = False) -> None:
-        """Write a key with this kind of operation, or with a plain put if that does not fit."""
+        """Write a hot key with a given kind of request, or a plain put if that cannot apply."""
         expected = key.last_value if kind is Kind.IF_MATCH else None
         lacks_condition = kind is Kind.IF_MATCH and expected is None
         if lacks_condition or (kind is Kind.DELETE and not key.may_be_deleted):

@@ -32,7 +32,10 @@ class _IgnoredError(OSError):
 
 @dataclass(frozen=True)
 class TryoutResult:
-    """The `kinds` that work through `writer`, and the reason for each that is `left_out`."""
+    """Which kinds of request a store supports, as found by trying each without a fault.
+
+    `kinds` work through the node `writer`. `left_out` has the reason for each of the others.
+    """
 
     writer: str
     kinds: tuple[Kind, ...]
@@ -43,10 +46,10 @@ class TryoutResult:
 
 
 def try_each_kind(keys: LoggedKeys, layout: StoreLayout, cut_off: Collection[str]) -> TryoutResult:
-    """Try each kind of operation alone, and return which ones work.
+    """Try each kind of request on a store without a fault, and return which ones work.
 
-    Raises TargetError unless keys can be read and overwritten, and if a kind has stopped
-    working: leaving that out would hide the harm of an earlier fault.
+    Raises TargetError if keys cannot be read and overwritten, or if a kind has stopped working:
+    leaving that out would hide the harm of an earlier fault.
     """
     store = keys.store
     writers = _find_writers(keys, [node for node in layout.writers if node not in cut_off])
@@ -104,7 +107,7 @@ class _Tryout:
         self._reading = reading
 
     def error_of(self, kind: Kind) -> Exception | None:
-        """Return the last error if a kind of operation never works."""
+        """Try one kind of request a few times; return None if it works, or else the last error."""
         last_error = None
         for _ in range(ATTEMPTS):
             try:
@@ -118,10 +121,10 @@ class _Tryout:
     def require_excuse(
         self, kind: Kind, error: Exception, *, cut_off: Collection[str]
     ) -> Exception | None:
-        """Raise TargetError if a kind that has worked before keeps failing without a reason.
+        """Raise TargetError if a kind of request that used to work now fails for no reason.
 
-        Return the error if there is a reason, and None if the kind works again.
-        A store may refuse it while a node is away. At a quota, it refuses plain puts, too.
+        Return the error if there is a reason, and None if the request works again.
+        A store may refuse it while a node is down. At its quota, a store refuses plain puts, too.
         """
         if isinstance(error, _IgnoredError):
             is_excused = kind in _MAY_LAG

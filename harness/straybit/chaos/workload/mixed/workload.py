@@ -91,7 +91,7 @@ class HotKeys(Workload):
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """Return a workload for each shard of the store, with its first keys written."""
+        """Return a mixed workload for each shard of a store, with its first keys written."""
         workloads = []
         for layout in find_layouts(store, opening):
             workload = cls(store, layout, opening.clock, opening.cut_off)
@@ -129,9 +129,9 @@ class HotKeys(Workload):
 
     @override
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the kinds of operation that must work again once all probes pass.
+        """Return the kinds of request that a store must take again once all probes pass.
 
-        There are none at the store's quota, where it may refuse any write.
+        There are none if the store has reached its quota, since it may then refuse any write.
         """
         if self.store.quota.times_full:
             return ()
@@ -165,9 +165,9 @@ class HotKeys(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the pending keys, as one pass of the audit.
+        """Read the hot keys that are still unconfirmed after a recovery, once more.
 
-        Keys are read until they have settled, or have shown harm.
+        This is repeated until each key has a stable value on all nodes, or has shown harm.
         """
         if is_late and self._pending and self.layout.overdue_from is None:
             self.layout.overdue_from = next_event()
@@ -196,7 +196,10 @@ class HotKeys(Workload):
         )
 
     def _fence(self, audit: Audit) -> float:
-        """Write a fence, and return the event from which a stale read is harm, or infinity."""
+        """Prove with a new write that all replicas have caught up, so stale reads are harm.
+
+        Return the event number from which that holds, or infinity if it could not be proven.
+        """
         store = self.store
         may_fence = audit.has_recovered and not audit.down and self.layout.overdue_from is None
         if not (may_fence and self._was_stale):
@@ -209,7 +212,7 @@ class HotKeys(Workload):
         return check_keys(HotKeyLog(self.layout, self.operations()))
 
     def _read_pending(self) -> bool:
-        """Read the pending keys, and return whether any read was answered."""
+        """Read the hot keys still unconfirmed after a recovery; return whether any read worked."""
         since = next_event()
         # In the same order, a few keys that cannot be read would always hide those behind them.
         shuffled = {
@@ -225,7 +228,7 @@ class HotKeys(Workload):
         return any(read.is_ok and read.stage is TrialStage.RECOVERY for read in later)
 
     def _list_everything(self) -> None:
-        """List this trial's keys through every node and server, if the store has listings."""
+        """List this trial's hot keys through every node and server, if the store can list keys."""
         if Kind.LIST not in self._tryout.kinds:
             return
         pages = {

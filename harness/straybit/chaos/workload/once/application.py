@@ -37,7 +37,7 @@ _ONE_PAGE = "If `read` prints only one page of a list, let it ask for one id"
 
 
 class ApplicationSurvey:
-    """A measurement of how an application finishes writes, without a fault.
+    """Measures, without a fault, how quickly an application makes its writes readable.
 
     Methods raise TargetError.
     """
@@ -49,7 +49,10 @@ class ApplicationSurvey:
         self._longest_stall_s = 0.0
 
     def measure_delay(self, timeout_s: float = MAX_DELAY_S) -> float:
-        """Write once, and return how long that takes to show; 0 if the first read has it."""
+        """Write once through an application, and return the seconds until it can be read.
+
+        Return 0 if the first read already has it.
+        """
         self._write(1)
         began = self._clock.now()
         key = self.keys.acknowledged[-1:]
@@ -63,9 +66,9 @@ class ApplicationSurvey:
         return self._clock.now() - began
 
     def has_slow_workers(self, timeout_s: float) -> bool:
-        """Return whether the application's workers are so slow that writes pile up.
+        """Return whether the application's background workers are so slow that writes pile up.
 
-        A replica or an index that only lags has no backlog.
+        A replica or an index that only lags does not count.
         """
         if not (delay_s := self.measure_delay(timeout_s)):
             return False
@@ -84,7 +87,7 @@ class ApplicationSurvey:
         return backlog
 
     def conclude(self, delay_s: float) -> Backlog:
-        """Measure the rate of the workers, and note in the store what was found."""
+        """Measure how fast an application's workers finish writes, and save that in its store."""
         store, keys = self._store, self.keys
         backlog = self._measure_workers(delay_s)
         store.backlog = backlog
@@ -102,14 +105,14 @@ class ApplicationSurvey:
             raise TargetError(self._store.explain(keys.path, f"no write is acknowledged: {error}"))
 
     def _read(self, only: list[str]) -> Reading:
-        """Read only these keys, and return a reading that counts any unshown one as missing."""
+        """Read keys through an application, and count each wrong or unreadable one as missing."""
         (reading,) = self.keys.read_everywhere(TrialStage.BASELINE, only).values()
         unshown = {*reading.missing, *reading.unread, *reading.changed}
         missing = tuple(key for key in only if key in unshown)
         return Reading(reading.node, reading.began, reading.ended, missing, error=reading.error)
 
     def _await(self, keys: list[str], patience_s: float) -> Reading:
-        """Read until all keys show, or no further one has appeared for `patience_s`."""
+        """Poll an application until it returns all keys, or no new one for `patience_s`."""
         reading = self._read(keys)
         progress_at = self._clock.now()
         while reading.missing and self._clock.now() < progress_at + patience_s:
@@ -135,7 +138,10 @@ class ApplicationSurvey:
 
 
 class BacklogAudit:
-    """Decides how long one audit waits for the workers, and notes in the layout what is late."""
+    """Decides how long to wait after a recovery for an application's workers to finish writes.
+
+    It records the writes that are late, as opposed to lost.
+    """
 
     def __init__(self, keys: UniqueKeys, backlog: Backlog, *, has_recovered: bool) -> None:
         self._keys = keys
@@ -147,7 +153,7 @@ class BacklogAudit:
         keys.layout.why_blind = ""
 
     def is_pending(self, missing: set[str], *, is_late: bool) -> bool:
-        """Return whether another pass should follow, given the keys that this one has missed."""
+        """Return whether to read an application's data again, given the keys still missing."""
         layout, now = self._keys.layout, self._keys.clock.now()
         layout.late = {key: clause for key, clause in layout.late.items() if key in missing}
         if len(missing) < self._fewest:
@@ -186,15 +192,16 @@ class BacklogAudit:
         return {*reading.missing, *reading.unread, *reading.expired}.issuperset(keys)
 
     def _is_stalled(self, missing: Collection[str]) -> bool:
-        """Return whether even the write after the recovery is missing, or there was no recovery.
+        """Return whether an application has not recovered, or lacks even its newest write.
 
-        Little is known about the other writes then.
+        Little is known then about whether its other missing writes are lost.
         """
         return not self._has_recovered or self._keys.acknowledged[-1] in missing
 
     def _find_late(self, missing: Collection[str]) -> Mapping[str, str]:
-        """Return the missing keys that may still wait for a worker, each with where it waits.
+        """Return the missing writes that may still be queued for an application's workers.
 
+        Each key comes with where it waits.
         A write that was finished before the fault cannot be late.
         """
         backlog = self._backlog

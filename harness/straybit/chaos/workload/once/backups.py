@@ -11,13 +11,13 @@ from straybit.chaos.workload.once.keys import UniqueKeys
 
 
 class BackupWitness:
-    """A reader of all keys through every node, at the moments around a backup."""
+    """Reads the workload's keys through every node, before and after a backup is taken."""
 
     def __init__(self, keys: UniqueKeys) -> None:
         self._keys = keys
 
     def measure_lags(self) -> dict[str, float]:
-        """Return the age of the oldest write that each node lacks, for those that lack any."""
+        """Return, for each lagging replica, the age in seconds of the oldest write it lacks."""
         holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
         log = self._keys.so_far()
         lags_s = {}
@@ -27,7 +27,7 @@ class BackupWitness:
         return lags_s
 
     def find_missing(self) -> set[str]:
-        """Return the keys that no node shows, or that one lacks although it should have them."""
+        """Return the workload's keys that are on no node, or missing from one of their replicas."""
         holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
         owed = find_owed(self._keys.so_far(), holdings)
         by_node = [set(reading.missing) for reading in holdings.values()]
@@ -35,7 +35,7 @@ class BackupWitness:
         return nowhere.union(*owed.values())
 
     def describe_survivors(self) -> str:
-        """Return a line if a node that should be empty shows any write."""
+        """Return a line if a node still has the workload's writes after its data was destroyed."""
         holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
         acknowledged = self._keys.so_far().promised.keys()
         for node, reading in holdings.items():
@@ -45,11 +45,11 @@ class BackupWitness:
 
 
 class BackupFollower(ValueWriter):
-    """A workload that can take part in a `Disaster`.
+    """A workload that can take part in a test of backup and restore, the fault `Disaster`.
 
-    Its checker must know what the `backup` of its layout excuses.
+    Its checker must know which writes the recorded backup need not have.
     """
 
     @abstractmethod
     def follow_backup(self) -> BackupWitness:
-        """Return a witness that reads the workload's data around a backup."""
+        """Return an object that reads the workload's data before and after a backup."""

@@ -44,7 +44,7 @@ A write may hang long after a failover, and its client would miss the next fault
 
 
 class Bursts:
-    """Writes to one store until the pacer is closed, or the load is used up."""
+    """Puts a store under load with bursts of writes, until stopped or at its limit of data."""
 
     def __init__(self, keys: UniqueKeys, load: Load, conditions: Conditions) -> None:
         self._keys = keys
@@ -68,14 +68,17 @@ class Bursts:
         self.is_paused = False
 
     def start(self, pacer: Pacer, nodes: Collection[str]) -> None:
-        """Start the clients of these nodes."""
+        """Start the background clients that send bursts of writes through the given nodes."""
         writers = [node for node in self._keys.layout.writers if node in nodes]
         for node in writers * CLIENTS_PER_NODE:
             pacer.repeat(partial(self._send_burst, node), after_s=0)
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """Write as fast as possible during the block, in a storm whose rate nothing limits."""
+        """Write to a store as fast as possible during the `with` block, to meet a kill.
+
+        This applies only in a storm, and only if nothing limits the rate of writes.
+        """
         if self._is_long_after_fault():  # the next one of a plan must meet the load, too
             self._rests_from = math.inf
             self._keys.clock.pause(RUSH_S)
@@ -88,7 +91,7 @@ class Bursts:
             self._rushes_until_bytes = 0
 
     def _send_burst(self, node: str) -> float:
-        """Send one client's share of a burst, and return the time until the next burst."""
+        """Send one client's part of a burst of writes; return the seconds until the next burst."""
         clock = self._keys.clock
         number = math.floor((clock.now() - self._began) / INTERVAL_S + 1e-6)
         began = self._began + number * INTERVAL_S
@@ -107,7 +110,7 @@ class Bursts:
         return has_bytes_left and not self._is_ahead(MAX_RUSH_BYTES)
 
     def _is_ahead(self, margin_bytes: int) -> bool:
-        """Return whether a storm has written more than its share of the data so far."""
+        """Return whether a storm's writes are using up their data limit ahead of schedule."""
         load, storm_s = self._load, self._conditions.storm_s
         if not storm_s or load.rate is not None:
             return False
@@ -131,9 +134,9 @@ class Bursts:
         return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
-        """Claim one write of a burst, and return whether any was left.
+        """Claim one of the writes that a burst of load may send; return whether any was left.
 
-        What earlier ones have missed is not made up for.
+        Writes that earlier bursts did not send are not made up for.
         """
         with self._lock:
             self._sent = max(self._sent, math.floor(number * self._per_burst))

@@ -22,7 +22,10 @@ The next pass of the audit tries again, since the fence itself may be lost.
 
 
 def has_caught_up(store: Store, path: KeyPath, clock: WorkloadClock) -> bool:
-    """Write through every node, and return whether each soon shows the writes of its own log."""
+    """Return whether all of a store's replicas have caught up with their replication log.
+
+    This writes through every node, and checks that each soon returns the new writes of its shard.
+    """
     if not store.replicates_one_log:
         return False
     keys = UniqueKeys(store, path, clock)

@@ -24,7 +24,7 @@ MAX_ROUND_S = 3.0
 
 
 class Filler:
-    """The extra writes of one call of `outrun_log`, to one store or shard."""
+    """Sends the extra writes that make a store or shard trim its replication log."""
 
     def __init__(
         self, log: ReplicationLog, clock: WorkloadClock, *, room: Room, max_bytes: float
@@ -40,11 +40,11 @@ class Filler:
 
     @property
     def is_used_up(self) -> bool:
-        """Whether the filler has written all the bytes that it may."""
+        """Whether the writes that grow the replication log have reached their limit of bytes."""
         return self.size >= self._max_bytes
 
     def write(self, leader: str) -> None:
-        """Send one write of filler. Raises OSError."""
+        """Send one write that only makes the replication log grow. Raises OSError."""
         self._room.take(1, self.size // max(1, self.writes))  # all writes have the same size
         size = self._log.write_filler(leader)
         with self._lock:
@@ -52,7 +52,7 @@ class Filler:
             self.size += size
 
     def write_round(self, leader: str) -> None:
-        """Write with all clients for a moment. Raises OSError."""
+        """Grow the replication log with all clients for a moment. Raises OSError."""
         goal = max(FIRST_ROUND_WRITES, 2 * self.writes)
         ends_at = self._clock.now() + MAX_ROUND_S
 
@@ -63,7 +63,7 @@ class Filler:
         on_each(run_client, range(self._log.clients), self._clock)
 
     def find_keepers(self, nodes: Sequence[str], position: int) -> list[str]:
-        """Trim the nodes' logs, and return the nodes that still have a position.
+        """Trim the nodes' replication logs, and return the nodes that still have `position`.
 
         Raises OSError and EndlessLogError.
         """
@@ -75,9 +75,9 @@ class Filler:
         return [node for node in nodes if not self._log.has_dropped(node, position)]
 
     def remove(self, leader: str) -> None:
-        """Remove the filler from the store.
+        """Remove the data that was written only to grow the store's replication log.
 
-        If that fails, it goes with the other data at the end of the run.
+        If that fails, it is removed with straybit's other data at the end of the run.
         """
         with suppress(OSError):
             self._log.remove_filler(leader)

@@ -38,7 +38,10 @@ RETRY_INTERVAL_S = 0.1
 
 
 class UniqueKeys(UniqueValues):
-    """Keys that are each written once, along one path. `write` and `read` are thread-safe."""
+    """Writes keys to a store, each only once, reads them back, and logs every request.
+
+    `write` and `read` are thread-safe.
+    """
 
     def __init__(self, store: Store, path: KeyPath, clock: WorkloadClock) -> None:
         self.store = store
@@ -83,11 +86,14 @@ class UniqueKeys(UniqueValues):
         self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
 
     def all(self) -> list[str]:
-        """Return the keys that must be there."""
+        """Return the acknowledged keys that the store must have, including earlier trials' keys."""
         return [*self.older, *self.acknowledged]
 
     def operations(self) -> list[Operation]:
-        """Return the operations so far, and record in the layout which keys were deleted."""
+        """Return the workload's logged requests so far.
+
+        This also records for the checkers which keys straybit has deleted to make room.
+        """
         operations = self.log.operations()
         if load := self._load_log.operations():
             operations = sorted(operations + load, key=attrgetter("invoked"))
@@ -96,11 +102,11 @@ class UniqueKeys(UniqueValues):
         return operations
 
     def so_far(self) -> StoreLog:
-        """Return the log so far, as checkers read it."""
+        """Return the workload's requests so far as a `StoreLog`, which checkers can query."""
         return StoreLog(self.layout, self.operations())
 
     def steady_so_far(self) -> StoreLog:
-        """Return the log so far as checkers read it, without the writes of the load."""
+        """Return the workload's requests so far as a `StoreLog`, without the extra write load."""
         if self.store.load is None:
             return self.so_far()
         return StoreLog(self.layout, self.log.operations())
@@ -108,13 +114,13 @@ class UniqueKeys(UniqueValues):
     # -- writes ------------------------------------------------------------------------------------
 
     def new_key(self) -> str:
-        """Return a key that nobody has used."""
+        """Return a new key for the workload to write, which nobody has used."""
         number = next(self._numbers)
         self.attempt_count += 1
         return make_key(self.run, number)
 
     def write(self, node: str, stage: TrialStage = TrialStage.FAULT, key: str = "") -> Attempt:
-        """Write a new key through a node."""
+        """Write a new key to the store through a node, and return whether that worked."""
         store = self.store
         key = key or self.new_key()
         value = self._whole_value_of(key)
@@ -134,7 +140,10 @@ class UniqueKeys(UniqueValues):
         return Attempt(node)
 
     def write_load(self, node: str, timeout_s: float | None, *, is_batch: bool) -> int:
-        """Write one key of the load, or as many as fit into a request. Return their bytes."""
+        """Send one write of extra load through a node, and return its size in bytes.
+
+        It has one new key, or with `is_batch` as many as fit into a request.
+        """
         recorder = replace(self._recorder, log=self._load_log, node=node)
         values: dict[str, bytes] = {}
         try:
@@ -181,11 +190,14 @@ class UniqueKeys(UniqueValues):
     def write_through(
         self, nodes: Sequence[str], stage: TrialStage = TrialStage.FAULT
     ) -> list[Attempt]:
-        """Write one key through each of these nodes, all at once."""
+        """Write one new key through each of the given nodes, concurrently."""
         return on_each(partial(self.write, stage=stage), nodes, self.clock)
 
     def write_until(self, is_enough: Callable[[], bool], timeout_s: float) -> str:
-        """Write through all nodes until `is_enough`. Return the error if no write succeeds."""
+        """Write new keys through all nodes until `is_enough` returns true, or time runs out.
+
+        Return the error if no write has succeeded, or else an empty string.
+        """
         send = partial(self.write_through, stage=TrialStage.BASELINE)
         duty = Duty(self.path.write, self.layout.writers, send)
         deadline = self.clock.now() + timeout_s
@@ -201,7 +213,10 @@ class UniqueKeys(UniqueValues):
     # -- reads -------------------------------------------------------------------------------------
 
     def read(self, node: str, stage: TrialStage, only: Sequence[str] | None = None) -> bool:
-        """Read all acknowledged writes, or `only` some. Return whether all reads were answered."""
+        """Read all acknowledged keys through a node, and return whether all reads were answered.
+
+        With `only`, read just those keys.
+        """
         recorder = replace(self._recorder, node=node, stage=stage).for_reading()
         with suppress(Exception):  # the log has it
             keys = self._keys_to_read(stage) if only is None else only
@@ -217,14 +232,14 @@ class UniqueKeys(UniqueValues):
     def read_through(
         self, nodes: Sequence[str], stage: TrialStage, only: Sequence[str] | None = None
     ) -> None:
-        """Read the acknowledged writes, or `only` some, through each of these nodes."""
+        """Read all acknowledged keys, or those in `only`, through each of the given nodes."""
         read = partial(self.read, stage=stage, only=only)
         on_each(read, nodes, self.clock, in_turn=self.store.has_rotation)
 
     def read_everywhere(
         self, stage: TrialStage, only: Sequence[str] | None = None
     ) -> dict[str, Reading]:
-        """Read through every node, and return what each has."""
+        """Read the workload's keys through every node; return what each lacks or has wrong."""
         since = next_event()
         self.read_through(self.readers, stage, only)
         return self.so_far().holdings(since, stage)
@@ -232,7 +247,10 @@ class UniqueKeys(UniqueValues):
     def read_until(
         self, is_done: Callable[[Mapping[str, Reading]], bool], timeout_s: float
     ) -> dict[str, Reading]:
-        """Read through all nodes until `is_done`, before any fault. Return the last readings."""
+        """Poll all nodes for the workload's keys before a fault, until `is_done` returns true.
+
+        Return the last result for each node.
+        """
         holdings: dict[str, Reading] = {}
 
         def read_and_check() -> bool:
@@ -249,9 +267,9 @@ class UniqueKeys(UniqueValues):
 
     @override
     def has_whole_copy(self, node: str) -> bool:
-        """Return whether a node is known to store all of these values itself.
+        """Return whether a node is known to store all of the workload's values itself.
 
-        A node that relays its reads shows every write, but has no copy.
+        A node that forwards reads to others returns every write, but has no replica.
         """
         return super().has_whole_copy(node) and node not in self.without_copy
 
@@ -265,9 +283,10 @@ class UniqueKeys(UniqueValues):
         return keys & {*reading.missing, *reading.unread}
 
     def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
-        """Read some keys for a probe, and also return all that was listed.
+        """Probe a node for some keys; return which are missing or wrong, and the values read.
 
-        Raises the client's error, unless some read has shown a wrong value.
+        The values are only returned by a store that reads many keys at once.
+        Raises the client's error, unless some read has returned a wrong value.
         """
         own_log = OperationLog()
         recorder = replace(self._recorder, log=own_log, node=node).for_reading()
@@ -288,7 +307,10 @@ class UniqueKeys(UniqueValues):
     def _send_reads(
         self, recorder: Recorder, keys: Sequence[str], *, is_all: bool
     ) -> Mapping[str, bytes]:
-        """Read keys through one node, and return whatever it listed. Raises the client's errors."""
+        """Read keys through one node, and log the results. Raises the client's errors.
+
+        Return the values if one request reads them all, and otherwise an empty mapping.
+        """
         with self.store.connection(recorder.node) as connection:
             if self.path.reads_singly:
                 read = partial(self._get_from_every_server, recorder, connection)
@@ -316,14 +338,18 @@ class UniqueKeys(UniqueValues):
     # -- keys of other trials ----------------------------------------------------------------------
 
     def owe_no_more(self) -> None:
-        """Stop adding writes to what this audit owes, and leave later ones to the next round."""
+        """Fix the set of writes that a storm round checks; later ones belong to the next round."""
         self.layout.owed_until = next_event()
         log = self.so_far()
         unanswered = [key for key, put in log.due.items() if put.status is Status.UNKNOWN]
         self._owed = [*log.promised, *(unanswered if self.store.replicates_one_log else ())]
 
     def forget_until(self, event: int, *, apart_from: Collection[str]) -> None:
-        """Drop the writes that had ended before an event, apart from some, and all reads so far."""
+        """Drop old writes, and the reads so far, from the request log between storm rounds.
+
+        Writes are dropped if they ended before the event number `event`, unless their keys are in
+        `apart_from`.
+        """
         due = (key for key, put in self.so_far().puts.items() if put.completed < event)
         dropped = set(due).difference(apart_from)
 
@@ -343,7 +369,7 @@ class UniqueKeys(UniqueValues):
         self.attempt_count = self.load_count = 0
 
     def adopt(self, writes: Iterable[Operation]) -> None:
-        """Add earlier writes to the log, and expect them to be there from now on."""
+        """Add writes from earlier trials to the request log, and require the store to keep them."""
         keys = [self.log.add(write).key for write in writes]
         self.older = list(dict.fromkeys([*self.older, *keys]))
 

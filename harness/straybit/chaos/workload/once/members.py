@@ -18,15 +18,21 @@ class MemberFollower(Capability):
 
     @abstractmethod
     def admit(self, node: str) -> Newcomer | None:
-        """Start expecting the data on a new node, if it can show its own copy."""
+        """Start expecting the workload's data on a node that has joined the store.
+
+        Return None if that node's own replica cannot be read.
+        """
 
     @abstractmethod
     def dismiss(self, node: str) -> None:
-        """Go on without a node that has left the store."""
+        """Continue the workload without a node that has left the store."""
 
 
 def remove_from_layout(keys: UniqueKeys, node: str) -> None:
-    """Remove a node from a workload's layout. Its acknowledged writes must still survive."""
+    """Stop writing to and reading from a node that has left a store.
+
+    The writes that it has acknowledged must still survive on other nodes.
+    """
     layout = keys.layout
     keys.readers = without(keys.readers, node)
     layout.writers = without(layout.writers, node)
@@ -37,12 +43,12 @@ def remove_from_layout(keys: UniqueKeys, node: str) -> None:
 
 
 class Newcomer:
-    """A check of whether a new node has got the data from before its start.
+    """Checks that a node which joins a store gets the data from before it started.
 
-    The audit checks the rest.
+    The trial's final read-back checks the later data.
 
-    It calls `send_through` once clients may use the node. Before that, the node may be a store
-    of its own, which rightly drops its writes when it is told to join.
+    It calls `send_through` once clients may use the node. Before that, the node may be a store of
+    its own, which rightly drops its writes when it is told to join.
     """
 
     def __init__(
@@ -74,7 +80,7 @@ class Newcomer:
         self._send_through([self._node])
 
     def find_lack(self) -> Iterator[Problem]:
-        """Read the new node, and yield a problem if it lacks data that it must have."""
+        """Read a node that has joined a store; yield a problem if it lacks required data."""
         if self._has_all:
             return
         node = self._node
@@ -97,9 +103,9 @@ class Newcomer:
             self._use()
 
     def _find_shard(self, log: StoreLog, holdings: Mapping[str, Reading], shown: set[str]) -> None:
-        """Add the new node to the holders of each shard of which it has some write.
+        """Record a newly joined node as a replica of each shard of which it has some write.
 
-        Such a node follows that shard's log, and so must get all its writes.
+        Such a node follows that shard's replication log, and so must get all its writes.
         """
         holders = {}
         for writer, nodes in log.layout.holders.items():

@@ -31,15 +31,19 @@ A copy that lacks one write in a hundred has all of these less than once in a hu
 
 
 class LogOutrunner(Capability):
-    """A workload whose audit can check a full copy, as `outrun_log` needs."""
+    """A workload that can force a replica to resync fully, and then check that replica's data."""
 
     @abstractmethod
     def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
-        """Return an `Outrun` that leaves the replicas that are `away` behind their peers."""
+        """Return an `Outrun`, which writes until the absent replicas need a full resync."""
 
 
 class Outrun:
-    """Writes until `peers` have dropped the part of their log that the `away` nodes need."""
+    """Forces absent replicas to need a full resync when they return.
+
+    It writes until `peers` have dropped the part of their replication log that the `away` nodes
+    need.
+    """
 
     def __init__(
         self, keys: UniqueKeys, *, away: Sequence[str], peers: Sequence[str], max_bytes: float
@@ -57,10 +61,9 @@ class Outrun:
         self._error = ""
 
     def run(self, is_late: Callable[[], bool], *, patience_s: float) -> list[FullCopy]:
-        """Write until the peers have dropped the log, and return a record for each absent node.
+        """Write until a store's nodes have dropped the replication log that absent nodes need.
 
-        Raises InvalidTrial at a limit.
-
+        Return a record for each absent node. Raises InvalidTrial at a limit of time or data.
         Errors may last for `patience_s`, as they do during an election.
         """
         began = worked_at = self._clock.now()

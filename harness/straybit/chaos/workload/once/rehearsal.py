@@ -20,7 +20,7 @@ RETRY_INTERVAL_S = 1.0
 
 
 class KeyRehearsal(Rehearsal):
-    """Writes new keys, and reads them through every node."""
+    """Tests without a fault that a store takes new keys, and returns them through every node."""
 
     @override
     def survey(self) -> None:

@@ -22,7 +22,7 @@ SAMPLE_SIZE = 20
 
 
 class KeyRounds:
-    """The bookkeeping that carries write-once keys from one round of a storm to the next."""
+    """Carries the keys that the default workload wrote from one round of a storm to the next."""
 
     def __init__(self, keys: UniqueKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)
@@ -31,7 +31,7 @@ class KeyRounds:
         self._suspects: list[Operation] = []
 
     def begin(self, round_: NextRound) -> None:
-        """Begin a storm's next round: archive the keys so far, and choose some to read again.
+        """Begin a storm's next round: archive the keys written so far, and pick some to recheck.
 
         In the last round, no write may be in progress.
         """

@@ -20,7 +20,10 @@ TELLING_LOSSES = 3
 
 
 def seed(keys: UniqueKeys, timeout_s: float) -> None:
-    """Store some data, and note which nodes show it. Raises NotReadyError."""
+    """Write a workload's first keys before any fault, and record which nodes return them.
+
+    Raises NotReadyError if the store does not keep them.
+    """
     count = SEED_WRITES
     if (backlog := keys.store.backlog) and backlog.delay_s:
         count = SEED_JOBS
@@ -46,9 +49,9 @@ def seed(keys: UniqueKeys, timeout_s: float) -> None:
 
 
 def _describe_lag(log: StoreLog, holdings: Mapping[str, Reading], waited_s: float) -> str:
-    """Describe a replica that answers, but lacks writes that another node shows.
+    """Describe a replica that answers, but lacks writes that another node has; or return "".
 
-    If no node shows them, the reads of the description may be to blame.
+    Writes that no node returns are ignored, since the description's read commands may be to blame.
     """
     nowhere = {write.key for write in _shown_nowhere(log, holdings)}
     for node, keys in find_owed(log, holdings).items():
@@ -68,9 +71,10 @@ def _why_unready(keys: UniqueKeys, holdings: Mapping[str, Reading]) -> str:
 
 
 def adopt_oldest_writes(keys: UniqueKeys) -> None:
-    """Expect the store's oldest writes to survive, too, if they are intact after `seed`.
+    """Make a trial also check the writes of earlier trials, if the store still has them.
 
-    If a reset or an earlier fault has erased any, the new writes take their place.
+    Call this after `seed`. If a reset or an earlier fault has erased any of them, this trial's
+    first writes take their place.
     """
     path = keys.path
     is_costly = path.reads_singly and not keys.layout.is_application  # which keeps only a few
@@ -91,7 +95,7 @@ def adopt_oldest_writes(keys: UniqueKeys) -> None:
 
 
 def why_unseen(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
-    """Return how these readings fail to show the writes so far, or an empty string."""
+    """Return why the nodes' reads do not match the workload's writes so far, or ""."""
     owed = find_owed(log, holdings)
     for node, reading in holdings.items():
         if reading.changed:
@@ -109,7 +113,7 @@ def why_unseen(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
 
 
 def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
-    """Return a line if a store that shows other writes has lost some without a fault.
+    """Return a line if a store has lost some writes without any fault, but kept others.
 
     A mistake in the description would instead hide all writes, or all through some node.
     """
@@ -127,7 +131,7 @@ def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
 
 
 def describe_loss(log: StoreLog, keys: Sequence[str], *, place: str) -> str:
-    """Return the line for writes that are missing in some place, without a fault."""
+    """Return a message that a store has lost writes without a fault, on the nodes in `place`."""
     lost = [log.promised[key] for key in keys]
     verb = "is" if len(lost) == 1 else "are"
     return (

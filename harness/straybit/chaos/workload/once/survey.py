@@ -30,7 +30,10 @@ _PARTLY_SHOWN = (
 
 
 class Survey:
-    """Writes some keys along a path, and reads them. Raises TargetError if that does not work."""
+    """Finds out which of a store's nodes are replicas or shards, by writing and reading keys.
+
+    Raises TargetError if those writes or reads do not work.
+    """
 
     def __init__(self, store: Store, path: KeyPath, clock: WorkloadClock) -> None:
         self._store = store
@@ -59,7 +62,8 @@ class Survey:
     def _find_loss_on_replica(self) -> str:
         """Return a line if a replica has lost some writes without a fault, or "".
 
-        A node that lacks a few writes is not a shard if it gets all further ones.
+        A node that lacks a few writes counts as a replica, and not as a shard, if it gets all later
+        ones.
         """
         keys = self._keys
         first = set(keys.acknowledged)
@@ -86,7 +90,7 @@ class Survey:
         return ""
 
     def reach(self) -> dict[str, set[str]]:
-        """Return, for each node that has taken writes, the nodes that show any of them."""
+        """Return, for each node that has taken writes, the nodes that have any of its writes."""
         promised = self._keys.so_far().promised
         reach = defaultdict(set)
         for node, reading in self._holdings.items():
@@ -95,7 +99,7 @@ class Survey:
         return reach
 
     def conclude(self) -> None:
-        """Note in the path which nodes are replicas, and which hold shards."""
+        """Save which of a store's nodes the test writes have shown to be replicas or shards."""
         path, holdings = self._path, self._holdings
         path.is_surveyed = True
         path.early_loss = self.early_loss
@@ -111,9 +115,9 @@ class Survey:
         path.oldest_writes = list(self._keys.so_far().promised.values())
 
     def _require_copies(self, told: StoreSurvey) -> None:
-        """Treat every node as a replica, since each says that it keeps all data.
+        """Treat every node of a store as a replica, since each says that it keeps all data.
 
-        Raises TargetError if one shows none of the writes.
+        Raises TargetError if a node returns none of the test writes.
         """
         path = self._path
         for node, reading in self._holdings.items():
@@ -127,9 +131,9 @@ class Survey:
         path.required = set(path.readers)
 
     def _confirm_holders(self, likely: Mapping[str, set[str]]) -> dict[str, tuple[str, ...]]:
-        """Return the nodes that hold all writes through each writer.
+        """Return, for each node of a sharded store, the nodes that get all writes sent to it.
 
-        This writes until chance cannot explain that a shard has them all.
+        This writes enough keys that a node cannot have them all by chance.
         """
         keys, shards = self._keys, self._path.shards
         writers = [writer for writer, nodes in likely.items() if nodes & shards]
@@ -156,7 +160,7 @@ class Survey:
 
 
 def describe_filters(survey: StoreSurvey, node: str) -> str:
-    """Return advice if a node or its source filters the replication, or an empty string."""
+    """Return advice if a replica or its upstream node leaves data out of replication, or ""."""
     upstream = survey.nodes[node].follows if node in survey.nodes else ""
     for name in filter(survey.nodes.__contains__, (node, upstream)):
         if filters := survey.nodes[name].filters:
@@ -179,7 +183,7 @@ def _are_complete(holdings: Mapping[str, Reading]) -> bool:
 
 
 def _find_holders(log: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, set[str]]:
-    """Return, for each node that has taken writes, the nodes that show all of them."""
+    """Return, for each node that has taken writes, the nodes that have all of its writes."""
     holders = {write.node: set(holdings) for write in log.promised.values()}
     for node, reading in holdings.items():
         for key in (*reading.missing, *reading.unread, *reading.expired):

@@ -11,9 +11,9 @@ from straybit.chaos.workload.recorder import next_event
 
 
 def have_settled(keys: UniqueKeys, survivors: Sequence[str]) -> bool:
-    """Return whether the surviving nodes all answer, and no write can still be on its way.
+    """Return whether a store's surviving nodes all answer, and have finished replicating.
 
-    Even a write that none of them shows may appear, once they have elected a leader.
+    Even a write that none of them returns may appear once they have elected a leader.
     """
     since, due_by = next_event(), keys.clock.now() - USUAL_LAG_S
     keys.read_through(survivors, TrialStage.INTERLUDE)

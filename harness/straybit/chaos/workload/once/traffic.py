@@ -31,11 +31,13 @@ RECENT_UNDER_LOAD = 10
 
 
 class SteadyKeys:
-    """Keeps one write and one read going through each of `nodes`, while `may_write` allows it.
+    """The default workload's background traffic: one write and one read at a time per node.
 
-    A write that hangs because of a fault could hide a failover, so another begins beside it.
-    At any other time, more work would only keep a slow node from recovering,
-    unless writes are so cheap that the store takes a load.
+    It uses the given `nodes`, and writes only while `may_write` returns true.
+
+    A write that hangs because of a fault could hide a failover, so another begins beside it. At any
+    other time, more work would only keep a slow node from recovering, unless writes are so cheap
+    that the store also gets extra load.
     """
 
     def __init__(
@@ -65,7 +67,7 @@ class SteadyKeys:
         self.interval_s = WRITE_INTERVAL_S * conditions.slow_motion * lightness
 
     def tick(self, number: int) -> None:
-        """Begin the next steady writes, and at some ticks the reads."""
+        """Start the workload's next background writes and, on every few calls, its reads."""
         keys = self._keys
         is_resting = self._conditions.is_resting() and keys.path.write in keys.store.probed_kinds
         if self._conditions.must_wait() or is_resting:

@@ -57,9 +57,9 @@ A shard refuses the keys of all others.
 
 
 class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollower, LogOutrunner):
-    """The usual workload, which keeps writing new keys through every node.
+    """The default workload, which keeps writing new keys through every node of a store.
 
-    Faults of data aim at its `keys`.
+    Faults that damage data, such as bit rot, target its `keys`.
     """
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
@@ -86,7 +86,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     @classmethod
     @override
     def open(cls, store: Store, opening: Opening) -> list[Self]:
-        """Store the first keys, and return the workload.
+        """Write the first keys to a store, and return the default workload for it.
 
         It neither writes through nodes that are down, nor waits for their data.
         """
@@ -183,7 +183,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return self.keys.write_through(nodes)
 
     def write_for_flip(self) -> None:
-        """Write once through each node, and let the audit read these keys even if that fails."""
+        """Write a new key through each node, so that a pending flip gets a message to change.
+
+        These keys are read back after the recovery even if their writes fail.
+        """
         key_by_node = {node: self.keys.new_key() for node in self.layout.writers}
         self._exposed = list(key_by_node.values())
 
@@ -235,12 +238,11 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """Yield a problem for each node that lacks a write from before `since`, or fails.
+        """Yield a problem for each node that lacks a write from before `since`, or is unreadable.
 
-        If each key takes a request, only those around the fault are read.
-
-        The others are left to the last audit, or a trial would slow down with each fault.
-        So is the backlog of an application.
+        If each key takes a request, only those written around the fault are read. The others are
+        left to the trial's final read-back, or a trial would slow down with each fault. So are all
+        writes through an application, whose workers may have a backlog.
         """
         if self.layout.is_application:
             return
@@ -262,7 +264,8 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
     def is_lost_everywhere(self, before: float) -> bool:
         """Return whether all nodes answer, and lack a write that was acknowledged `before`.
 
-        For an application, this is false: only an audit tells a loss from a backlog.
+        For an application, this is false: only the final read-back can tell a lost write from one
+        that its workers have yet to finish.
         """
         if self.layout.is_application:
             return False
@@ -295,7 +298,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read all acknowledged writes through every node, as one pass of the audit."""
+        """Read all writes back through every node after a recovery; return what is missing."""
         store, earlier = self.store, self._suspects
         may_fence = store.replicates_one_log and audit.has_recovered and not audit.down
         is_fenced = bool(may_fence and earlier) and has_caught_up(store, store.path, self.clock)
@@ -324,12 +327,12 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return Owed(lag=lag, is_pending=is_pending, needs_time=not begins_fence, shown_at=shown_at)
 
     def _is_refused_for_good(self, ledger: LedgerFindings, audit: Audit) -> bool:
-        """Return whether a single server refuses its damaged data."""
+        """Return whether a store's only server refuses reads because it found damaged data."""
         errors = set(ledger.unreadable.values())
         return self.store.is_single_server and bool(errors) and errors.issubset(audit.refusals)
 
     def _wait_for_backlog(self, backlog: BacklogAudit, audit: Audit, *, is_late: bool) -> Owed:
-        """Return whether the audit must go on waiting for an application's workers.
+        """Return whether to keep waiting for an application's workers to finish missing writes.
 
         Neither that wait nor the reads count as recovery time: straybit has caused both.
         """
@@ -340,9 +343,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return Owed(lag=lag, is_pending=backlog.is_pending(missing, is_late=is_late) or may_answer)
 
     def _confirmed_ledger(self) -> LedgerFindings:
-        """Return the ledger, after repeating the doubtful reads of an audit that looks good.
+        """Return which writes are intact or lost, after rereading the keys that were in doubt.
 
-        It may have met good replicas by luck.
+        A read-back that looks good may have reached only good replicas by luck.
         """
         log = self.keys.so_far()
         if (ledger := check_ledger(log)).has_wrong_data:
@@ -360,7 +363,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
                 return
 
     def _missed_by(self, log: StoreLog, node: str) -> list[str]:
-        """Return the keys that a replica has lacked, or just two of them if reads are costly."""
+        """Return the keys that a replica lacked during the trial; just two if reads are costly."""
         if node not in self.layout.replicas:
             return []
         lacked = {key for read in log.reads if read.node == node for key in read.missing}
@@ -368,9 +371,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*keys[:1], *keys[-1:]] if self.keys.path.reads_singly else keys
 
     def _find_lag_in(self, ledger: LedgerFindings, audit: Audit) -> list[Problem]:
-        """Return the nodes that cannot be read, or lack writes from before the recovery.
+        """Return problems for nodes that are unreadable, or lack writes from before recovery.
 
-        Newer writes may always lag.
+        A replica may always lag behind on newer writes.
         """
         problems = []
         if any(write.ended < audit.since for write in ledger.lost):
@@ -396,7 +399,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*lines, *self.describe_new_losses(holdings)]
 
     def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
-        """Describe the writes that are missing or changed in these readings, and not yet known."""
+        """Describe the missing or changed writes in new reads that no trial has reported yet."""
         ledger = check_ledger(self.keys.so_far())
         blind = ledger.unverified if self.layout.why_blind else ()
         known = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late, *blind)}
@@ -417,7 +420,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
-        """Return probes that write and read new keys after the trial.
+        """Return probes that check after a trial that the store still takes and returns new keys.
 
         Only new keys count, since a test may erase data.
         """

@@ -28,9 +28,9 @@ _Step = tuple[int, int | None]
 
 
 class Series:
-    """A set of lists with the log of their transactions. Thread-safe.
+    """Runs and logs the transactions of one trial or storm round, on lists of its own.
 
-    No transaction uses the lists of two series, so each can be judged alone.
+    No transaction uses the lists of two instances, so each can be judged alone. Thread-safe.
     """
 
     def __init__(self, store: Store, clock: WorkloadClock, level: str) -> None:
@@ -47,15 +47,15 @@ class Series:
 
     @property
     def written(self) -> list[int]:
-        """The lists to which anybody has tried to append."""
+        """The keys of the stored lists to which any transaction has tried to append."""
         with self._lock:
             return list(self._appends)
 
     def draw(self, dice: random.Random, *, may_write: bool) -> list[_Step]:
-        """Return the steps of a new transaction.
+        """Return the random list reads and appends of a new transaction.
 
-        Its appends go to the lists in one order. Otherwise, each deadlock would idle two clients
-        until the store notices it, which takes PostgreSQL a second.
+        All transactions append to lists in the same order. Otherwise, each deadlock would idle two
+        clients until the store notices it, which takes PostgreSQL a second.
         """
         count = dice.randint(1, MAX_STEPS)
         is_append = [may_write and dice.random() < 1 / 2 for _ in range(count)]
@@ -74,7 +74,7 @@ class Series:
         return value
 
     def retire(self, steps: Iterable[_Step]) -> None:
-        """Stop using the lists of a transaction that may still hold their locks."""
+        """Replace the stored lists that a failed transaction may still have locked by new ones."""
         with self._lock:
             for key, _ in steps:
                 self._replace(key)
@@ -84,7 +84,7 @@ class Series:
             self._hot[self._hot.index(key)] = next(self._keys)
 
     def run(self, node: str, steps: Sequence[_Step], timeout_s: float | None) -> Operation:
-        """Run and log a transaction. Raises its errors."""
+        """Run and log a transaction through a node. Raises the client's errors."""
         if appends := sum(value is not None for _, value in steps):
             self._store.room.take(appends, appends * APPEND_BYTES)
         recorder = replace(self._recorder, node=node)
@@ -93,7 +93,7 @@ class Series:
         )
 
     def read_last(self, node: str, keys: Sequence[int]) -> Operation:
-        """Read some lists for the audit. Raises the client's errors."""
+        """Read the transactions' lists back after a recovery. Raises the client's errors."""
 
         def read(connection: Transactor, steps: Sequence[ListStep]) -> Committed:
             return connection.read_lists([name for name, _ in steps])

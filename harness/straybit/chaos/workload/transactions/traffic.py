@@ -37,9 +37,9 @@ REPLICA_READS = 3
 
 
 class TransactionClients:
-    """The clients that run transactions on one store.
+    """The background clients that run transactions on one store.
 
-    `series` returns the lists that are in use.
+    `series` returns the object with the stored lists that those transactions currently use.
     """
 
     def __init__(
@@ -61,9 +61,9 @@ class TransactionClients:
         conditions: Conditions,
         may_run: Callable[[], bool],
     ) -> None:
-        """Run the clients until `pacer` is closed.
+        """Run the transaction clients in the background, until `pacer` is closed.
 
-        The load of the usual workload takes room, too.
+        Their rate is fitted to the store's free space, which the default workload uses, too.
         """
         load = self._store.load
         wanted = (load and load.rate) or RATE / (conditions.store_count * conditions.slow_motion)

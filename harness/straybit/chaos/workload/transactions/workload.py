@@ -46,9 +46,9 @@ POLL_S = 0.1
 
 
 class Transactions(Workload):
-    """The workload of transactions, which read and append to lists.
+    """The workload that tests isolation with transactions that read and append to lists.
 
-    Each round of a storm has a series of its own, so none has anything left to read.
+    Each round of a storm has lists of its own, so no round leaves any for a later one to read.
     """
 
     name = "transactions"
@@ -99,7 +99,7 @@ class Transactions(Workload):
 
     @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """Start the clients. The first time, wait until their transactions are under way."""
+        """Start the transaction clients. The first time, wait until enough have conflicted."""
 
         def may_run() -> bool:
             return self.is_within_limits(self._series.count, conditions.max_writes)
@@ -131,9 +131,9 @@ class Transactions(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the lists through each node, as one pass of the audit.
+        """Read the transactions' lists back through each node after a recovery.
 
-        A list is read again through each node that lacks a value of it.
+        The next call reads a list again through each node that lacks one of its values.
         """
         store = self.store
         may_fence = self._was_lacking and audit.has_recovered and not audit.down
@@ -154,7 +154,10 @@ class Transactions(Workload):
         )
 
     def _read_pending(self, node: str) -> Sequence[int]:
-        """Read a node's pending lists, and return those that are left after the first error."""
+        """Read the transactions' lists that a node has yet to return after a recovery.
+
+        Stop at the first error, and return the keys of the lists that are left.
+        """
         keys = self._pending[node]
         with suppress(Exception):  # the log has it
             while keys:
@@ -179,11 +182,11 @@ class Transactions(Workload):
 
 
 def _try_first_transaction(store: Store, nodes: Sequence[str], opening: Opening) -> Isolation:
-    """Commit one transaction, and return the isolation of the first node that took it.
+    """Check that a store commits a transaction, and return its isolation level.
 
-    Raises NotReadyError.
-
+    The level is that of the first node that takes the transaction.
     A session keeps the default level with which it began, so this asks a new one.
+    Raises NotReadyError.
     """
     isolations = []
 
