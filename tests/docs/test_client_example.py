@@ -22,7 +22,7 @@ def server():
 
 @pytest.fixture
 def client(server):
-    source = re.search(r"```python\n(.*?class RedisClient.*?)```", PAGE.read_text(), re.DOTALL)[1]
+    source = re.search(r"```python\n([^`]*class RedisClient.*?)```", PAGE.read_text(), re.DOTALL)[1]
     namespace = {}
     exec(source, namespace)
     client = namespace["RedisClient"]("127.0.0.1", server.port)
