@@ -46,7 +46,7 @@ def test_each_folder_of_a_store_has_a_stage(root):
     ],
 )
 def test_the_markers_decide_the_stage(root, markers, stage):
-    """The default run has the recorded histories, and the contract if its server starts quickly."""
+    """`tests` has the recorded histories, and `drivers` the contract if its server starts quickly."""
     claim = Stages.load(root).claim("tests/stores/notes/test_it.py::test_it", kinds_of(markers))
     assert claim[0] == stage
 
