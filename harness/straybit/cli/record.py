@@ -147,23 +147,19 @@ def _choose_path(folder: Path, name: str | None) -> Path:
 # -- the visit -------------------------------------------------------------------------------------
 
 
-def _run_script(
-    recorder: Recorder, script: Sequence[str], proxy: RecordingProxy, _: Sequence[str]
-) -> None:
+def _run_script(recorder: Recorder, script: Sequence[str], proxy: RecordingProxy) -> None:
     say("Running the command. Its localhost is the copy.")
     recorder.run(script, proxy)
     say("")  # its output may not end with a line break
 
 
-def _browse(
-    program: str | None, word: str, proxy: RecordingProxy, addresses: Sequence[str]
-) -> None:
+def _browse(program: str | None, word: str, proxy: RecordingProxy) -> None:
     has_browser = program not in (None, NO_BROWSER)
     if program is None:
         say("Found no Chromium, Chrome, Edge or Brave. --browser names one.")
     for line in () if has_browser else describe_own_browser(proxy):
         say(line)
-    say(f"In that browser only, {' and '.join(addresses)} is the copy. There:")
+    say("Only that browser reaches the copy. Follow the link on its first page, and then:")
     say("  1. Log in.")
     say(f"  2. Save or upload one thing. If you type a text, use this word in it: {word}")
     say("  3. Open a page that shows it. For an upload, open the file itself.")

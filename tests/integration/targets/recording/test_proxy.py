@@ -1,6 +1,7 @@
 """No request of a recording reaches the original. A server on the original's port is the witness."""
 
 import http.client
+import json
 import os
 import sys
 from contextlib import closing
@@ -151,17 +152,32 @@ def test_the_proxy_takes_the_port_of_an_original_that_has_stopped(copy):
     assert [one.target for one in proxy.recording().exchanges] == ["/login"]
 
 
-def test_a_side_door_never_leads_on_to_the_original(proxy, original, copy, monkeypatch):
-    """A redirection comes back to the door, and a browser, which follows links, is refused."""
-    reply = Handler.reply
+@pytest.fixture
+def client():
+    with requests.Session() as session:
+        session.trust_env = False
+        yield session
 
-    def redirect_to_original(handler, status, text, headers=None):
-        reply(handler, status, text, headers and {"Location": f"{original.url}/login"})
 
-    monkeypatch.setattr(Handler, "reply", redirect_to_original)
+@pytest.mark.parametrize("host", ["127.0.0.1", "127.1"], ids=["its usual name", "another name"])
+def test_a_side_door_never_leads_on_to_the_original(proxy, original, client, monkeypatch, host):
+    """A redirection comes back to the door, and so does a link in a header or in the body."""
+    reply, link = Handler.reply, f"http://{host}:{original.server_port}/login"
+
+    def link_to_original(handler, status, _, headers=None):
+        links = {"Location": link, "Link": f'<{link}>; rel="next"'}
+        reply(handler, status, json.dumps({"url": link}).replace("/", r"\/"), links)
+
+    monkeypatch.setattr(Handler, "reply", link_to_original)
     door = f"http://{proxy.open_side_door(original.server_port)}"
-    with requests.Session() as client:
-        client.trust_env = False
-        assert client.get(f"{door}/notes").url == f"{door}/login"
-        assert client.get(door, headers={"User-Agent": "Mozilla/5.0"}).status_code == 403
-    assert [path for _, path, _, _ in copy.requests] == ["/notes", "/login"]
+    page = client.get(f"{door}/notes")
+    for address in (page.url, page.links["next"]["url"], page.json()["url"]):
+        assert client.get(address).url == f"{door}/login"
+
+
+@pytest.mark.parametrize("header", [{"User-Agent": "Mozilla/5.0"}, {"Sec-Fetch-Dest": "document"}])
+def test_a_side_door_refuses_a_browser(proxy, original, copy, client, header):
+    """That holds for one that gives another name, too."""
+    door = f"http://{proxy.open_side_door(original.server_port)}"
+    assert client.get(door, headers=header).status_code == 403
+    assert copy.connection_count == 0

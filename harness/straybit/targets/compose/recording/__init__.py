@@ -12,6 +12,7 @@
     recorder    does all of that on two copies
     listing     names the visit in the description
     side_doors  the addresses that `init` prints
+    links       turns the addresses in their replies back to them
 
 The format of a visit and its replayer are in `straybit_faults.visit`.
 """

@@ -57,7 +57,7 @@ def open_browser(program: str, proxy: RecordingProxy) -> Iterator[subprocess.Pop
 def describe_own_browser(proxy: RecordingProxy) -> list[str]:
     """Return the lines that tell how to use the proxy in a browser that straybit has not opened."""
     return [
-        f"Open a browser with a new profile, and set its HTTP proxy to {proxy.address}.",
+        f"Open a browser with a new profile, and set its HTTP and HTTPS proxy to {proxy.address}.",
         "It must use that proxy for localhost, too:",
         "  in Firefox, set network.proxy.allow_hijacking_localhost in about:config",
         f"  for Chrome, add --user-data-dir=FOLDER --proxy-server={proxy.address} '{_OPTIONS[0]}'",

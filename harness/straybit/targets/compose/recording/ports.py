@@ -27,10 +27,10 @@ def list_pages(services: ComposeServices) -> dict[tuple[str, int], int]:
     """Return the `first_ports` of the running services, except for those of databases."""
     ports = first_ports(services.application.model).items()
     running = ((place, port) for place, port in ports if place[0] in services.names)
-    return {place: port for place, port in running if may_serve_pages(services, place[0])}
+    return {place: port for place, port in running if _may_serve_pages(services, place[0])}
 
 
-def may_serve_pages(services: ComposeServices, name: str) -> bool:
+def _may_serve_pages(services: ComposeServices, name: str) -> bool:
     """Return whether a container is anything but a database."""
     store = guess_store(services.details[name])
     return not (store and store.kind)

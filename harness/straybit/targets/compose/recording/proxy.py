@@ -15,8 +15,7 @@ import itertools
 import logging
 import socket
 import threading
-from collections.abc import Callable, Collection, Coroutine, Mapping
-from contextlib import suppress
+from collections.abc import AsyncIterable, Callable, Collection, Coroutine, Mapping
 from functools import partial
 from http import HTTPStatus
 from typing import Any, TypeVar
@@ -30,6 +29,7 @@ from straybit.backends.containers.forwarder import reserve_port
 from straybit.backends.containers.route import HOST
 from straybit.target import Address
 from straybit.targets.compose.recording.exchanges import Exchange, Obstacle, Recording, Refusal
+from straybit.targets.compose.recording.links import WayBack
 
 T = TypeVar("T")
 
@@ -48,6 +48,7 @@ _NOT_SENT = _OF_ONE_HOP | {
     *("if-modified-since", "if-range", "range"),  # each reply must be whole
 }
 _NOT_RETURNED = _OF_ONE_HOP | {"content-encoding", "content-length", "alt-svc"}
+_WITHOUT_LINKS = ("image/", "video/", "font/")
 _SILENT = logging.Logger(__name__, logging.CRITICAL + 1)
 """A logger that prints nothing, since aiohttp would log a request that it cannot parse."""
 
@@ -115,7 +116,8 @@ class RecordingProxy:
         """Return an address that leads any client to one of the `ports`, without a proxy.
 
         Such a client could follow the application to its own address, which is the original.
-        So a redirection to that is turned back, and a browser is refused.
+        So each address in a reply is turned back to a door. A browser is refused, since the script
+        of a page can put an address together.
         """
         listener = reserve_port(HOST, 0)
         address = self._side_doors[port] = f"{HOST}:{listener.getsockname()[1]}"
@@ -170,25 +172,19 @@ class RecordingProxy:
         target = request.raw_path.partition(url.netloc)[2]
         return await self._forward(request, port, host, target or "/")
 
-    async def _handle_as_port(self, port: int, request: web.BaseRequest) -> web.StreamResponse:
+    async def _handle_as_port(
+        self, port: int, request: web.BaseRequest, way_back: WayBack | None = None
+    ) -> web.StreamResponse:
         host = request.headers.get("Host", f"localhost:{port}")
         if not request.raw_path.startswith("/"):
             return self._refuse(Refusal(host, Obstacle.OTHER_ADDRESS))
-        return await self._forward(request, port, host, request.raw_path)
+        return await self._forward(request, port, host, request.raw_path, way_back)
 
     async def _handle_at_side_door(self, port: int, request: web.BaseRequest) -> web.StreamResponse:
         if _is_browser(request):
             return _page(_NO_BROWSER, HTTPStatus.FORBIDDEN)
-        return await self._handle_as_port(port, request)
-
-    def _turn_back(self, location: str) -> str:
-        """Return a redirection's target, with a side door in place of the original."""
-        with suppress(ValueError):
-            url = urlsplit(location)
-            port = url.port or _HTTP_PORT
-            if port in self._side_doors and self._is_original(url.hostname or "", port):
-                return url._replace(netloc=self._side_doors[port]).geturl()
-        return location
+        way_back = WayBack(self._side_doors, default=self._side_doors[port])
+        return await self._handle_as_port(port, request, way_back)
 
     def _is_original(self, name: str, port: int) -> bool:
         return port in self.ports and (name in self._names or name.endswith(".localhost"))
@@ -214,7 +210,12 @@ class RecordingProxy:
     # -- the way to the copy -----------------------------------------------------------------------
 
     async def _forward(
-        self, request: web.BaseRequest, port: int, host: str, target: str
+        self,
+        request: web.BaseRequest,
+        port: int,
+        host: str,
+        target: str,
+        way_back: WayBack | None = None,
     ) -> web.StreamResponse:
         if request.headers.get("Upgrade", "").lower() == "websocket":
             return self._refuse(Refusal(host, Obstacle.WEBSOCKET))
@@ -236,12 +237,15 @@ class RecordingProxy:
         answered = next(self._events)
         reply_headers = [(name.lower(), value) for name, value in reply.headers.items()]
         returned = [(name, value) for name, value in reply_headers if name not in _NOT_RETURNED]
+        chunks: AsyncIterable[bytes] = reply.content.iter_any()
+        if way_back:
+            returned = [(name, way_back.turn(value)) for name, value in returned]
+            if not reply.content_type.startswith(_WITHOUT_LINKS):
+                chunks = way_back.turn_lines(chunks)
         response = web.StreamResponse(status=reply.status, headers=returned)
-        if location := response.headers.get("Location"):
-            response.headers["Location"] = self._turn_back(location)
         content = bytearray()
         try:
-            await _pass_on(reply, request, response, content)
+            await _pass_on(chunks, request, response, content)
         finally:
             reply.close()
             self._recorded_bytes += len(body) + len(content)
@@ -277,7 +281,8 @@ async def _open_client() -> aiohttp.ClientSession:
 
 
 def _is_browser(request: web.BaseRequest) -> bool:
-    return request.headers.get("User-Agent", "").startswith("Mozilla")
+    has_its_name = request.headers.get("User-Agent", "").startswith("Mozilla")
+    return has_its_name or "Sec-Fetch-Dest" in request.headers
 
 
 def _headers_for_copy(request: web.BaseRequest) -> dict[str, str]:
@@ -298,17 +303,20 @@ async def _read_body(request: web.BaseRequest) -> bytes:
 
 
 async def _pass_on(
-    reply: aiohttp.ClientResponse,
+    chunks: AsyncIterable[bytes],
     request: web.BaseRequest,
     response: web.StreamResponse,
     content: bytearray,
 ) -> None:
     """Send each part of a reply as it arrives, since a stream of events never ends."""
-    with suppress(aiohttp.ClientError, ConnectionError):
+    try:
         await response.prepare(request)
-        async for chunk in reply.content.iter_any():
+        async for chunk in chunks:
             content += chunk[: MAX_BODY_BYTES - len(content)]
             await response.write(chunk)
+    except (aiohttp.ClientError, ConnectionError):
+        if request.transport:
+            request.transport.close()  # otherwise the client would take the reply for whole
 
 
 def _page(content: str, status: HTTPStatus) -> web.Response:

@@ -58,10 +58,11 @@ class Recorder:
     names: Sequence[str]
     say: Say
 
-    def record(self, visit: Callable[[RecordingProxy, Sequence[str]], None]) -> Recording:
+    def record(self, visit: Callable[[RecordingProxy], None]) -> Recording:
         """Start a copy, and return the recording of `visit` on it.
 
-        `visit` gets the proxy and the addresses to use.
+        The addresses to use are the original's, so only the proxy's own page names them.
+        From a terminal, a click on one would open the original in the user's usual browser.
         """
         if not self.description.copy:
             raise RecordingError("A visit needs a copy. Remove `copy: false` from the description.")
@@ -84,7 +85,7 @@ class Recorder:
                 notify=lambda refusal: self.say(refusal.describe()),
             )
             try:
-                visit(proxy, addresses)
+                visit(proxy)
             finally:
                 proxy.close()
         return proxy.recording()
