@@ -218,5 +218,7 @@ def _summarize(candidate: Candidate, proof: Proof, variables: Mapping[str, str])
     if unset := [one for one in candidate.secrets if one.variable not in variables]:
         lines.append("Set this in your shell, or in the `.env` beside the compose file:")
         lines += [f"  {secret.variable}, to {secret.origin}" for secret in unset]
+        if len(unset) > 1:
+            lines.append("If one of these is no secret, you can write it into the visit instead.")
     for line in lines:
         click.echo(gate.quote(line))

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 import requests
-from notebook import PASSWORD, running_notebook
+from notebook import PASSWORD, Handler, running_notebook
 
+from straybit.targets.compose.recording.challenge import challenge
 from straybit.targets.compose.recording.choice import choose
 from straybit.targets.compose.recording.learning.learner import learn
 from straybit.targets.compose.recording.proxy import RecordingProxy
@@ -40,8 +41,9 @@ def record(visit, *flaws):
             client.headers["Cookie"] = reply.headers["Set-Cookie"].partition(";")[0]
             send("GET", "/")
             visit(send)
+        recording = challenge(proxy.recording(), proxy.ports)
     with running_notebook(*flaws) as fresh:
-        candidates = learn(proxy.recording())
+        candidates = learn(recording)
         ports = {8000: fresh.server_address}
         return choose(candidates, ports, path=Path("visit.yaml"), patience_s=0.05)
 
@@ -108,3 +110,31 @@ def test_a_failed_proof_names_its_request():
     error = record(add_note, "no login").result
     assert "`POST /login` in line" in str(error)
     assert "p&ss" not in str(error)
+
+
+@pytest.mark.parametrize(
+    ("path", "more"), [("/ann/sesame/notes", {}), ("/notes", {"kennwort": "sesame"})]
+)
+def test_the_application_tells_which_plain_word_is_the_password(monkeypatch, path, more):
+    """Only the write has it, and there is no session."""
+
+    def answer(handler):
+        body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
+        if handler.command == "POST" and not re.search(r"sesame\b", f"{handler.path} {body}"):
+            return handler.reply(401, "Who are you?")
+        handler.path = handler.path.removeprefix("/ann/sesame")
+        return handler.reply(*handler.route(body))
+
+    for method in ("do_GET", "do_POST"):
+        monkeypatch.setattr(Handler, method, answer)
+    with running_notebook() as notebook, requests.Session() as client:
+        with closing(RecordingProxy({8000: notebook.server_address})) as proxy:
+            client.trust_env = False
+            client.proxies = {"http": f"http://{proxy.address}"}
+            client.post(ADDRESS + path, json={"text": "milk", "expire": "never", **more})
+            client.get(f"{ADDRESS}/notes/1")
+        candidates = learn(challenge(proxy.recording(), proxy.ports))
+        attempt = choose(candidates, proxy.ports, path=Path("visit.yaml"), patience_s=0.05)
+    assert isinstance(attempt.result, Proof)
+    assert [one.value for one in attempt.candidate.secrets] == ["sesame"]
+    assert "sesame" not in attempt.text

@@ -1,57 +1,18 @@
 """What the learner makes of recordings that are written down here."""
 
-import base64
-import json
 
 import pytest
+from written_recordings import first, note, recording
 
-from straybit.targets.compose.description.visit_file import dump_visit
 from straybit.targets.compose.recording.exchanges import (
-    Exchange,
     Obstacle,
-    Recording,
     RecordingError,
     Refusal,
 )
 from straybit.targets.compose.recording.learning.learner import MAX_BODY_BYTES, learn
 from straybit_faults.visit.records import Take
 
-FORM = {"content-type": "application/x-www-form-urlencoded"}
 UUID = "0b0f6a0e-5c1d-4a53-9d3e-6f1f3c8a7b21"
-
-
-def recording(*steps, refusals=()):
-    """Each step has a request line, and the keys that differ from an empty exchange."""
-    exchanges = []
-    for number, (line, keys) in enumerate(steps):
-        method, target = line.split()
-        body, reply = keys.get("body", ""), keys.get("reply", "")
-        exchange = Exchange(
-            method=method,
-            host="localhost:8000",
-            port=8000,
-            target=target,
-            headers={**(FORM if isinstance(body, str) else {}), **keys.get("headers", {})},
-            body=(body if isinstance(body, str) else json.dumps(body)).encode(),
-            status=keys.get("status", 200),
-            reply_headers=list(keys.get("reply_headers", {}).items()),
-            reply=(reply if isinstance(reply, str) else json.dumps(reply)).encode(),
-            began=2 * number,
-            answered=2 * number + 1,
-        )
-        exchanges.append(exchange)
-    return Recording(exchanges, refusals)
-
-
-def first(*steps, **options):
-    return next(learn(recording(*steps), **options))
-
-
-def note(**keys):
-    return [
-        ("POST /notes", {"body": {"text": "milk"}, "reply": {"id": 7}, **keys}),
-        ("GET /notes/7", {"reply": "milk", "headers": keys.get("headers", {})}),
-    ]
 
 
 def test_a_token_comes_from_the_login():
@@ -63,43 +24,6 @@ def test_a_token_comes_from_the_login():
     assert visit.login[0].take == {"token": Take(json="jwt")}
     assert visit.login[0].json == {"user": "ann", "password": "${VISIT_PASSWORD}"}
     assert visit.read[0].headers == {"authorization": "Bearer {{token}}"}
-
-
-@pytest.mark.parametrize(
-    "keys",
-    [
-        {"headers": {"authorization": f"Basic {base64.b64encode(b'ann:sesame 42').decode()}"}},
-        {"headers": {"authorization": "Bearer sesame42"}},
-        {"headers": {"x-api-key": "sesame42"}},
-        {"headers": {"cookie": "session=sesame42"}},
-        {"body": "text=milk&pwd=sesame+42"},
-        {"body": {"text": "milk", "smtp": {"password": "sesame"}}},
-        {"body": {"text": "milk", "query": 'login(password: "sesame")'}},
-    ],
-)
-def test_no_secret_stands_in_the_file(keys):
-    """Wherever it was sent, it becomes a variable in every candidate."""
-    for candidate in learn(recording(*note(**keys)), suggested="milk"):
-        assert "sesame" not in dump_visit(candidate.visit)
-        assert any("sesame" in secret.value for secret in candidate.secrets)
-        assert "sesame" not in repr(candidate)
-
-
-def test_a_password_is_known_by_its_input():
-    """Its name says nothing."""
-    form = {"reply": '<input name="kennwort" type="password">'}
-    visit = first(("GET /", form), ("POST /", {"body": "kennwort=sesame"}), *note()).visit
-    assert visit.login[0].form == {"kennwort": "${VISIT_PASSWORD}"}
-
-
-def test_a_variable_with_the_same_password_is_reused():
-    """One with another value keeps its name."""
-    steps = [("POST /login", {"body": "password=sesame"}), *note()]
-    for variables, expected in [
-        ({"ADMIN_PASSWORD": "sesame"}, "ADMIN_PASSWORD"),
-        ({"VISIT_PASSWORD": "other"}, "VISIT_PASSWORD_2"),
-    ]:
-        assert [one.variable for one in first(*steps, variables=variables).secrets] == [expected]
 
 
 def test_only_the_new_id_in_a_path_is_taken():

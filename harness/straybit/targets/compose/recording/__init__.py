@@ -6,6 +6,7 @@
     browser     a browser that uses that proxy
     command     a script in place of the browser
     isolation   gives such a script a network of its own
+    challenge   sends wrong values, to see which are passwords
     learning    makes candidates for a visit from the exchanges; it does no I/O
     choice      keeps the first candidate that proves itself
     plain_copy  a copy that gets no fault

@@ -72,10 +72,6 @@ class Exchange:
         """Return whether this reply had begun when the `other` request was sent."""
         return self.answered < other.began
 
-    def describe(self) -> str:
-        """Return the request's method and path, without the query, which may have secrets."""
-        return f"{self.method} {self.path}"
-
 
 class Obstacle(Enum):
     """Why the proxy has refused a request."""
@@ -100,7 +96,11 @@ class Refusal:
 
 @dataclass(frozen=True)
 class Recording:
-    """The `exchanges` of a recorded visit in the order of their requests, and its `refusals`."""
+    """The `exchanges` of a recorded visit in the order of their requests, and its `refusals`.
+
+    The application denies access if one of the `required` values is wrong.
+    """
 
     exchanges: Sequence[Exchange]
     refusals: Sequence[Refusal] = ()
+    required: frozenset[str] = field(default=frozenset(), repr=False)

@@ -18,6 +18,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.guard.ports import read_ports
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description
+from straybit.targets.compose.recording.challenge import challenge
 from straybit.targets.compose.recording.choice import Attempt, choose
 from straybit.targets.compose.recording.command import run_command
 from straybit.targets.compose.recording.exchanges import Recording, RecordingError
@@ -88,7 +89,7 @@ class Recorder:
                 visit(proxy)
             finally:
                 proxy.close()
-        return proxy.recording()
+            return challenge(proxy.recording(), proxy.ports)
 
     def run(self, command: Sequence[str], proxy: RecordingProxy) -> None:
         """Run a command as the visit of `record`. Raises RecordingError if it fails."""

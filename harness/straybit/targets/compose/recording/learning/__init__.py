@@ -9,7 +9,12 @@ One recording cannot tell a constant from a value that changes, so there are sev
 with the shortest and likeliest first. The proof decides between them.
 
     fields        take a request apart, and put it together with placeholders
-    credentials   passwords, and what cannot be repeated
+    parts         the values inside a value
+    credentials   tokens, variables, and what cannot be repeated
+    named         the passwords that are called so
+    evidence      the values that may be passwords, to judge by what the application did
+    passwords     both kinds, and how they are kept out of a visit
+    seen          what the client has seen, and what it has made up
     marks         the text that stands for the id, and the other words that each write needs anew
     takes         how to find a value in a reply
     story         the part that each exchange plays

@@ -41,7 +41,7 @@ def _generalize(path: str, new_words: Iterable[str]) -> str:
 
     An address may have a word in another case, and with other characters for its spaces.
     """
-    letters = [_letters_of(word) for word in new_words]
+    letters = list(filter(None, map(_letters_of, new_words)))
     segments = []
     for segment in (path or "/").split("/"):
         has_word = any(word in _letters_of(unquote(segment)) for word in letters)
@@ -53,11 +53,13 @@ def _letters_of(text: str) -> str:
     return re.sub(r"[\W_]", "", text.lower())
 
 
-def expect_page(exchange: Exchange) -> Expect:
+def expect_page(exchange: Exchange, passwords: Iterable[str]) -> Expect:
     """Return what a page must still show after a fault: its heading, or the start of a text."""
     is_text = exchange.reply_header("content-type").startswith("text/plain")
     for pattern in (r"\A\s*(.{4,40})",) if is_text else _HEADINGS:
         if found := re.search(pattern, exchange.text):
             steady = max(re.split(r"\S*\d\S*|\n", found[1]), key=len).strip()  # without any count
+            if any(one in found[1] for one in passwords):
+                break
             return Expect(shows=(literal(steady),) if steady else ())
     return Expect()

@@ -11,19 +11,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from email import message_from_string
 from enum import Enum, auto
+from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
 from straybit.targets.compose.recording.exchanges import Exchange
 from straybit_faults.visit.records import ID, Request, Upload
-from straybit_faults.visit.templates import NUMBER, literal, whole_placeholder
+from straybit_faults.visit.templates import NUMBER, fill, literal, whole_placeholder
 
 T = TypeVar("T")
 
 _FORM = re.compile(r"[^=&\s]+=\S*")
 _BOUNDARY = re.compile(r'boundary="?([^";]+)')
 _SCHEME = re.compile(r"(\w+ )?(.*)", re.DOTALL)
-_PLACEHOLDER = re.compile(r"(\{\{[\w-]+\}\}|\$\{\w+\})")
+_PIECE = re.compile(r"(?P<placeholder>\{\{[\w-]+\}\}|\$\{\w+\})|\$\$|\{\{\{\{|.", re.DOTALL)
 _NEVER_KEPT = re.compile(
     r"host|cookie|user-agent|accept-.*|content-type|sec-.*|cache-control|pragma|dnt|priority"
     r"|upgrade-insecure-requests|purpose|trace(parent|state)|sentry-trace|baggage"
@@ -71,13 +72,20 @@ Translate = Callable[[Field], str]
 def fields_of(exchange: Exchange) -> list[Field]:
     """Return the values that a request has sent."""
     fields: list[Field] = []
-
-    def note(one: Field) -> str:
-        fields.append(one)
-        return ""
-
-    rewrite(exchange, note)
+    rewrite(exchange, partial(_note, fields))
     return [*fields, *cookies_of(exchange)]
+
+
+def json_fields(text: str) -> list[Field]:
+    """Return the values of a text, if that is a list or an object of JSON."""
+    fields: list[Field] = []
+    _rewrite_json(_parse_json(text), "", partial(_note, fields))
+    return fields
+
+
+def _note(fields: list[Field], one: Field) -> str:
+    fields.append(one)
+    return ""
 
 
 def cookies_of(exchange: Exchange) -> Iterator[Field]:
@@ -128,10 +136,7 @@ def _rewrite_path(path: str, translate: Translate, before: str = "") -> str:
 
 def _escaped(template: str) -> str:
     """Percent-encode the text around the placeholders of a template, for use in a URL."""
-    parts = _PLACEHOLDER.split(template)
-    texts = (part.replace("$$", "$").replace("{{{{", "{{") for part in parts[::2])
-    parts[::2] = [quote(text, safe=":,") for text in texts]
-    return "".join(parts)
+    return _PIECE.sub(lambda one: one["placeholder"] or quote(fill(one[0], {}), ":,"), template)
 
 
 def _rewrite_headers(exchange: Exchange, translate: Translate) -> Iterator[tuple[str, str]]:

@@ -7,14 +7,15 @@ from dataclasses import dataclass
 
 from straybit.targets.compose.recording.exchanges import Exchange, Recording, RecordingError
 from straybit.targets.compose.recording.learning.credentials import (
-    Passwords,
     Secret,
     Variables,
-    refuse_second_factor,
+    find_second_factor,
 )
 from straybit.targets.compose.recording.learning.fields import Place, fields_of
 from straybit.targets.compose.recording.learning.marks import Mark, find_marks
+from straybit.targets.compose.recording.learning.named import NamedPasswords
 from straybit.targets.compose.recording.learning.outline import Outline, Style
+from straybit.targets.compose.recording.learning.passwords import Passwords, Saved
 from straybit.targets.compose.recording.learning.story import Story
 from straybit_faults.visit.records import ID, NAME, Visit
 from straybit_faults.visit.templates import placeholders_in
@@ -59,9 +60,10 @@ def learn(
 
     `suggested` is a word that the user was asked to save. `variables` are the user's own.
     """
-    passwords = Passwords(recording.exchanges)
-    refuse_second_factor(recording.exchanges)
-    marks = find_marks(recording.exchanges, passwords, suggested)
+    marks = find_marks(recording.exchanges, NamedPasswords(recording.exchanges), suggested)
+    saved = Saved(marks[0].write, marks[0].word.text if marks[0].word else "") if marks else None
+    passwords = Passwords(recording, variables, saved)
+    _refuse_second_factor(recording, passwords)
     if not marks:
         raise RecordingError(_explain_lack(recording, passwords))
 
@@ -89,13 +91,13 @@ def _learn_from(
         for read in reads:
             variables = Variables(available)
             outline = Outline(story, read, style, passwords=passwords, variables=variables)
-            _refuse_large_bodies(outline)
+            _refuse_large_bodies(outline, passwords)
             visit = outline.visit()
             candidate = Candidate(
                 visit=visit,
                 secrets=list(variables.secrets.values()),
                 port=port,
-                stores_id_in=_describe_field(mark),
+                stores_id_in=_describe_field(mark, passwords),
                 ignores_upload=mark.field.place is not Place.FILE and _has_upload(story),
                 may_edit=not _asks_for_one(visit),
             )
@@ -131,8 +133,8 @@ def _asks_for_one(visit: Visit) -> bool:
     return not own.isdisjoint(used)
 
 
-def _describe_field(mark: Mark) -> str:
-    field, request = mark.field, mark.write.describe()
+def _describe_field(mark: Mark, passwords: Passwords) -> str:
+    field, request = mark.field, passwords.describe(mark.write)
     if field.place is Place.FILE:
         return f"the file of {request}"
     if field.place is Place.FILE_NAME:
@@ -143,6 +145,16 @@ def _describe_field(mark: Mark) -> str:
 def _has_upload(story: Story) -> bool:
     fields = (field for one in story.changes for field in fields_of(one))
     return any(one.place is Place.FILE and (one.value or one.data) for one in fields)
+
+
+def _refuse_second_factor(recording: Recording, passwords: Passwords) -> None:
+    for exchange in recording.exchanges:
+        if field := find_second_factor(exchange):
+            raise RecordingError(
+                f"The login has a second factor, in `{field.name}` of "
+                f"{passwords.describe(exchange)}, which straybit cannot repeat. "
+                "Record with an account that has none."
+            )
 
 
 def _refuse_other_ports(mark: Mark, passwords: Passwords) -> None:
@@ -156,12 +168,13 @@ def _refuse_other_ports(mark: Mark, passwords: Passwords) -> None:
             )
 
 
-def _refuse_large_bodies(outline: Outline) -> None:
+def _refuse_large_bodies(outline: Outline, passwords: Passwords) -> None:
     for exchange in outline.exchanges:
         if len(exchange.body) > MAX_BODY_BYTES:
             raise RecordingError(
-                f"{exchange.describe()} sends {len(exchange.body) // 1024:,} KiB, and a request of "
-                f"a visit may have {MAX_BODY_BYTES // 1024}. Record it with a smaller file."
+                f"{passwords.describe(exchange)} sends {len(exchange.body) // 1024:,} KiB, and a "
+                f"request of a visit may have {MAX_BODY_BYTES // 1024}. "
+                "Record it with a smaller file."
             )
 
 
@@ -169,7 +182,7 @@ def _explain_lack(recording: Recording, passwords: Passwords) -> str:
     """Say why a recording has nothing that was sent and came back."""
     sent = [one for one in recording.exchanges if one.may_change_data]
     changes = [one for one in sent if one not in passwords.logins[:1]]
-    accepted = [one.describe() for one in changes if one.status < 400]
+    accepted = [passwords.describe(one) for one in changes if one.status < 400]
     refused = [one for one in sent if one.status >= 400]
     if not recording.exchanges:
         reason = "No request has reached the copy. straybit records plain HTTP."
@@ -180,7 +193,7 @@ def _explain_lack(recording: Recording, passwords: Passwords) -> str:
             "Save a new word, and then open or reload a page that shows it."
         )
     elif refused:
-        reason = f"Nothing was saved: {refused[-1].describe()} got {refused[-1].status}."
+        reason = f"Nothing was saved: {passwords.describe(refused[-1])} got {refused[-1].status}."
     else:
         reason = "Nothing was saved: apart from a login, no request was a POST, PUT or PATCH."
     return " ".join([reason, *(one.describe() for one in recording.refusals[-MAX_LISTED:])])

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import html
-import json
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 
 from straybit.quoting.patterns import looks_random
 from straybit.targets.compose.recording.exchanges import Exchange
-from straybit.targets.compose.recording.learning.credentials import Passwords, is_token
+from straybit.targets.compose.recording.learning.credentials import is_token
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of
+from straybit.targets.compose.recording.learning.named import NamedPasswords
+from straybit.targets.compose.recording.learning.seen import Before, has_word
 
 MAX_WORDS_PER_FIELD = 40
 MIN_WORD_LENGTH = 4
@@ -61,39 +60,9 @@ class Mark:
     shown_by: Sequence[Exchange]
 
 
-class Before:
-    """What the client has seen and sent before a request."""
-
-    def __init__(self, exchanges: Sequence[Exchange], request: Exchange) -> None:
-        self.exchanges = [one for one in exchanges if one.precedes(request)]
-
-    @cached_property
-    def _pages(self) -> str:
-        pages = (one for one in self.exchanges if not one.is_asset)
-        return "\n".join(
-            f"{one.target}\n{one.reply_header('location')}\n{one.text}" for one in pages
-        )
-
-    @cached_property
-    def _scripts(self) -> str:
-        return "\n".join(one.text for one in self.exchanges if one.is_script)
-
-    def is_in_pages(self, text: str) -> bool:
-        """Return whether an earlier address or reply, other than a script, has a text."""
-        return _has_word(self._pages, text)
-
-    def has(self, text: str) -> bool:
-        """Return whether any earlier address, page or script has a text."""
-        return self.is_in_pages(text) or _has_word(self._scripts, text)
-
-
-def _has_word(document: str, text: str) -> bool:
-    forms = {text, html.escape(text), json.dumps(text)[1:-1], text.replace("'", "&#39;")}
-    patterns = (rf"{re.escape(form)}(?![A-Za-z0-9])" for form in forms if form in document)
-    return any(re.search(pattern, document) for pattern in patterns)
-
-
-def find_marks(exchanges: Sequence[Exchange], passwords: Passwords, suggested: str) -> list[Mark]:
+def find_marks(
+    exchanges: Sequence[Exchange], passwords: NamedPasswords, suggested: str
+) -> list[Mark]:
     """Return the best mark of each field that has one, the likeliest first.
 
     `suggested` is a word that the user was asked to save.
@@ -144,7 +113,7 @@ def _find_in_field(
 
 def _shows(exchange: Exchange, text: str) -> bool:
     is_program = exchange.is_asset and text not in exchange.target
-    return not is_program and _has_word(exchange.text, text)
+    return not is_program and has_word(exchange.text, text)
 
 
 def _texts_in(field: Field, suggested: str) -> list[str]:

@@ -8,18 +8,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from msgspec import to_builtins
 from msgspec.structs import replace
 
 from straybit.quoting.patterns import is_secret_name, looks_random
-from straybit.targets.compose.recording.exchanges import Exchange
+from straybit.targets.compose.recording.exchanges import Exchange, RecordingError
 from straybit.targets.compose.recording.learning.credentials import (
-    Passwords,
+    BY_HAND,
     Variables,
     basic_login,
+    is_signature,
     is_token,
-    refuse_signature,
     unused_name,
 )
+from straybit.targets.compose.recording.learning.evidence import is_positional
 from straybit.targets.compose.recording.learning.expectations import expect_like, expect_page
 from straybit.targets.compose.recording.learning.fields import (
     CONTEXT_HEADERS,
@@ -29,11 +31,16 @@ from straybit.targets.compose.recording.learning.fields import (
     placeholder,
     rewrite,
 )
+from straybit.targets.compose.recording.learning.parts import values_in
+from straybit.targets.compose.recording.learning.passwords import Passwords
 from straybit.targets.compose.recording.learning.sources import Source, Sources
 from straybit.targets.compose.recording.learning.story import Story
 from straybit.targets.compose.recording.learning.takes import cookies_set_by
-from straybit_faults.visit.records import ID, NAME, Request, Section, Take, Visit
-from straybit_faults.visit.templates import literal, placeholders_in
+from straybit_faults.visit.records import ID, NAME, Request, Section, Take, Visit, texts_in
+from straybit_faults.visit.templates import fill, literal, placeholders_in
+
+MIN_KEY_LENGTH = 20
+"""The shortest name of a user that may be the key of an API, beside a made-up password."""
 
 _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 
@@ -132,13 +139,18 @@ class Outline:
             headers.pop("authorization", None)
         if cookies := self._own_cookies(section, exchange):
             headers["cookie"] = cookies
+        if referer := headers.get("referer"):
+            field = Field(Place.HEADER, "referer", fill(referer, {}))
+            headers["referer"] = _substitute(field.value, dict(self._passwords_in(exchange, field)))
         sent = self._words.sent_by(exchange) if is_of_write else {}
-        expect = expect_like(exchange, sent, self._words.texts.values())
+        unsteady = [*self._words.texts.values(), *self._passwords.private]
+        expect = expect_like(exchange, sent, unsteady)
         if section == "pages":
-            expect = expect_page(exchange)
+            expect = expect_page(exchange, self._passwords.private)
         if expect != request.expect:  # the file leaves only the default itself out
             request = replace(request, expect=expect)
-        self._requests[section][exchange] = replace(request, headers=headers)
+        request = self._requests[section][exchange] = replace(request, headers=headers)
+        self._passwords.refuse_leak(exchange, _texts_of(request))
 
         for cookie in cookies_of(exchange):
             if setter := self._story.find_setter(cookie.name, exchange):
@@ -166,7 +178,7 @@ class Outline:
         user, colon, password = self._story.shared_login.partition(":")
         if not colon:
             return ""
-        if not password or (looks_random(user) and len(user) > len(password) + 16):
+        if not password or (looks_random(user) and len(user) >= MIN_KEY_LENGTH and "@" not in user):
             return self._secret(self._story.shared_login, "LOGIN", "USER:PASSWORD of the login")
         return f"{literal(user)}:{self._secret(password, 'PASSWORD', f'the password of {user}')}"
 
@@ -183,27 +195,46 @@ class Outline:
 
     def _translate(self, section: Section, exchange: Exchange, field: Field) -> str:
         is_of_write = section in ("write", "read")
-        origin = f"`{field.name}` in {exchange.describe()}"
+        origin = f"`{field.name}` in {self._passwords.describe(exchange)}"
         if field.data:
             return placeholder(ID) if is_of_write else ""
         if field.name == "authorization" and (login := basic_login(exchange)):
             return self._own_basic_auth(login, origin)
         if self._passwords.is_password(field):
-            return self._secret(field.value, "PASSWORD", origin)
+            return self._password(field.value)
 
-        patterns = dict(self._find_secrets_in(field, origin))
+        patterns = dict(self._passwords_in(exchange, field))
+        patterns |= self._arguments_in(section, exchange, field)
         if is_of_write:
             patterns |= self._words.patterns_for(field)
         if source := None if patterns else self._sources.find_value(exchange, field):
             return self._take(section, source, _name_for(field))
-        refuse_signature(exchange, field)
+        if is_signature(exchange, field):
+            raise RecordingError(
+                f"{self._passwords.describe(exchange)} is signed, in `{field.name}`, and straybit "
+                f"cannot sign a request with another body. {BY_HAND}"
+            )
         if is_token(field) and not patterns and _is_worth_hiding(field):
             return self._secret(field.value, "TOKEN", origin)
         return _substitute(field.value, patterns)
 
-    def _find_secrets_in(self, field: Field, origin: str) -> Iterator[tuple[str, str]]:
-        for password in self._passwords.inside(field):
-            yield re.escape(password), self._secret(password, "PASSWORD", origin)
+    def _passwords_in(self, exchange: Exchange, field: Field) -> Iterator[tuple[str, str]]:
+        """Yield a pattern for each password in a field's value, with its template."""
+        for pattern, password, encoding in self._passwords.inside(exchange, field):
+            yield pattern, self._password(password, f"|{encoding}" if encoding else "")
+
+    def _arguments_in(
+        self, section: Section, exchange: Exchange, field: Field
+    ) -> Iterator[tuple[str, str]]:
+        """Yield a pattern for each token among the arguments in a document, with its template."""
+        for part in values_in(field):
+            is_inner = part != field and is_positional(part) and looks_random(part.value)
+            if is_inner and (source := self._sources.find_value(exchange, part)):
+                yield re.escape(part.value), self._take(section, source, "token")
+
+    def _password(self, value: str, encoding: str = "") -> str:
+        kind, origin = self._passwords.kind_of(value), self._passwords.origin_of(value)
+        return self._secret(value, kind, origin, encoding)
 
     def _secret(self, value: str, kind: str, origin: str, encoding: str = "") -> str:
         return f"${{{self._variables.name(value, kind, origin)}{encoding}}}"
@@ -214,6 +245,7 @@ class Outline:
         takes = self._takes[section, source.exchange]
         known = next((known for known, take in takes.items() if take == source.take), None)
         if known is None:
+            self._passwords.refuse_leak(source.exchange, [source.take.pattern, source.take.json])
             taken = {one for others in self._takes.values() for one in others}
             known = unused_name(name, {ID, NAME, *self._words.kinds, *taken})
             takes[known] = source.take
@@ -237,6 +269,12 @@ class Outline:
             if not (exchange.may_change_data or self._style.is_thorough):
                 return "login"
         return "write" if exchange.may_change_data else user
+
+
+def _texts_of(request: Request) -> Iterator[str]:
+    """Yield the texts of a request as it sends them, but without the values of placeholders."""
+    for template in texts_in(to_builtins(request)):
+        yield fill(template, defaultdict(lambda: "\0"))
 
 
 def _is_worth_hiding(field: Field) -> bool:

@@ -9,13 +9,14 @@ from functools import cached_property
 
 from straybit.targets.compose.recording.exchanges import Exchange
 from straybit.targets.compose.recording.learning.credentials import (
-    Passwords,
     basic_login,
     is_token,
     unused_name,
 )
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of, placeholder
-from straybit.targets.compose.recording.learning.marks import Before, Mark, Word, find_names
+from straybit.targets.compose.recording.learning.marks import Mark, Word, find_names
+from straybit.targets.compose.recording.learning.passwords import Passwords
+from straybit.targets.compose.recording.learning.seen import MADE_UP, Before
 from straybit.targets.compose.recording.learning.takes import (
     MIN_UNIQUE_LENGTH,
     TakeFinder,
@@ -27,12 +28,6 @@ from straybit_faults.visit.records import ID, NAME
 MAX_PAGES = 3
 MAX_INVENTED = 20
 
-_MADE_UP = re.compile(
-    r"(?<![A-Za-z0-9])(?:(?P<uuid>[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})"
-    r"|(?P<milliseconds>[12]\d{12})|(?P<seconds>[12]\d{9})|(?P<hex>(?=\d*[a-f])[0-9a-f]{16,64}))"
-    r"(?![A-Za-z0-9])",
-    re.IGNORECASE,
-)
 _NO_PLAIN_PAGE = re.compile(r"log.?(in|out|off)|sign.?(in|out)|new|add|create|edit|delete", re.I)
 
 
@@ -87,6 +82,7 @@ class Story:
     def __init__(self, exchanges: Sequence[Exchange], mark: Mark, passwords: Passwords) -> None:
         self.exchanges = exchanges
         self.mark = mark
+        self._passwords = passwords
         self.before = Before(exchanges, mark.write)
         logins = [one for one in passwords.logins if one in self.before.exchanges]
         accepted = [one for one in logins if one.status < 400]
@@ -226,9 +222,10 @@ class Story:
         before = Before(self.exchanges, request)
         for field in fields_of(request):
             is_secret = field.place is Place.COOKIE or is_token(field)
+            is_secret |= self._passwords.is_password(field)
             if is_secret or (field.place is Place.HEADER and "id" not in field.name):
                 continue
-            for found in _MADE_UP.finditer(field.value):
+            for found in MADE_UP.finditer(field.value):
                 kind = f"hex {len(found[0])}" if found["hex"] else str(found.lastgroup)
                 if not before.has(found[0]):
                     yield Word(found[0], is_new=True), kind

@@ -1,0 +1,199 @@
+"""Find the passwords of a recording whose names say nothing.
+
+Theory of operation. A request shows that it is a login by what it does: it follows a page that
+asks for a password, or its reply has a token that later requests send. Which of its values is the
+password cannot be seen, so each counts as one, unless there is a reason why it is not.
+
+If a recording has no login at all, each request may carry the password itself.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from straybit.quoting.patterns import COMMON_WORDS, looks_random
+from straybit.targets.compose.recording.exchanges import Exchange, Recording
+from straybit.targets.compose.recording.learning.credentials import (
+    SWITCHES,
+    is_signature,
+    is_token,
+    is_user,
+)
+from straybit.targets.compose.recording.learning.fields import Field, Place
+from straybit.targets.compose.recording.learning.named import PASSWORD_INPUT
+from straybit.targets.compose.recording.learning.parts import values_of
+from straybit.targets.compose.recording.learning.seen import MADE_UP, Before, has_word
+from straybit.targets.compose.recording.learning.takes import TakeFinder, cookies_set_by
+
+MIN_PIN_LENGTH = 4
+
+_INPUT = re.compile(r"<input\b", re.I)
+_POSITIONAL = frozenset({"", "params", "parameters", "args", "arguments"})
+_HARMLESS_NAMES = frozenset(
+    """
+    jsonrpc method id name action op version encoding xmlns type format lang language locale
+    next url uri redirect to submit with title subject description text content body
+    """.split()  # noqa: SIM905 - a literal list would take a line for each word
+)
+"""The last words of the names of a protocol's own fields, and of those for ordinary texts."""
+_ROUTE_OF_LOGIN = re.compile(r"log.?[io]n|sign.?in|auth|session|token|rpc", re.I)
+_ROUTE = re.compile(r"api|v\d+|json|new|create|local|.*\.(php|json|cgi|aspx?)|", re.I)
+
+
+def is_positional(one: Field) -> bool:
+    """Return whether a value is an argument that has no name, as in XML-RPC."""
+    return one.place is Place.BODY and one.name in _POSITIONAL
+
+
+class Evidence:
+    """Tells from what the application did which values of a recording may be passwords."""
+
+    def __init__(self, recording: Recording) -> None:
+        self._exchanges = recording.exchanges
+        self._required = recording.required
+        self.values = {one: values_of(one) for one in self._exchanges}
+        """The values that each request has sent."""
+
+    def is_shown(self, text: str) -> bool:
+        """Return whether any reply has a text."""
+        return any(has_word(one.text, text) for one in self._exchanges)
+
+    # -- a login -----------------------------------------------------------------------------------
+
+    def is_login(self, exchange: Exchange) -> bool:
+        """Return whether a request answers a page that asks for a password, or begins a session."""
+        return self._follows_question(exchange) or self._opens_session(exchange)
+
+    def _follows_question(self, exchange: Exchange) -> bool:
+        """Return whether a request is the first change after a page that asks for a password.
+
+        Another try at the same address counts, too.
+        """
+        earlier = (one for one in reversed(self._exchanges) if one.precedes(exchange))
+        forms = (one for one in earlier if not one.is_asset and _INPUT.search(one.text))
+        page = next(forms, None) if exchange.may_change_data else None
+        if page is None or not PASSWORD_INPUT.search(page.text):
+            return False
+        answer = next(one for one in self._exchanges if page.precedes(one) and one.may_change_data)
+        is_retry = answer.path == exchange.path and not self._opens_session(answer)
+        return answer is exchange or is_retry
+
+    def _opens_session(self, exchange: Exchange) -> bool:
+        """Return whether a later request sends a new cookie or token of this reply.
+
+        Any page may have those. So a GET must get no page, and have a query or a login's path.
+        """
+        is_plain_get = not (exchange.may_change_data or "?" in exchange.target)
+        if exchange.is_asset or (is_plain_get and not _ROUTE_OF_LOGIN.search(exchange.path)):
+            return False
+        is_page = exchange.status == 200 and "text/html" in exchange.reply_header("content-type")
+        if is_page and not exchange.may_change_data:
+            return False
+        later = {
+            value for one in self._exchanges if exchange.precedes(one) for value in self.values[one]
+        }
+        new = later.difference(self.values[exchange])
+        cookies = {Field(Place.COOKIE, *pair) for pair in cookies_set_by(exchange).items()}
+        finder = TakeFinder(exchange, {}, may_grow=False)
+        tokens = (one for one in new if _may_be_session(one))
+        return not cookies.isdisjoint(new) or any(map(finder.find_value, tokens))
+
+    def suspects_in_login(self, exchange: Exchange) -> list[Field]:
+        """Return the values of a login that may be its password."""
+        values = self.values[exchange]
+        places = (Place.BODY, Place.QUERY, Place.HEADER, Place.FILE)
+        sent = [one for one in values if one.place in places and not _is_harmless(one)]
+        suspects = [one for one in sent if not self._is_given(exchange, one)]
+        return [*suspects, *self._suspects_in_path(exchange, has_others=bool(suspects))]
+
+    def suspects_after_question(self, exchange: Exchange) -> list[Field]:
+        """Return what may have been typed into a page's input for a password, in any form."""
+        suspects = self.suspects_in_login(exchange) if self._follows_question(exchange) else []
+        typed = (one for one in suspects if one.place in (Place.BODY, Place.QUERY))
+        unseen = (one for one in typed if not self.is_shown(one.value))
+        return [one for one in unseen if not _is_computed(exchange, one)]
+
+    def _suspects_in_path(self, exchange: Exchange, *, has_others: bool) -> Iterator[Field]:
+        """Yield the segments after one such as `login`, or else all if nothing else was sent."""
+        if Before(self._exchanges, exchange).is_in_pages(exchange.path):
+            return
+        segments = [one for one in self.values[exchange] if one.place is Place.PATH]
+        routes = [at for at, one in enumerate(segments) if _ROUTE_OF_LOGIN.search(one.value)]
+        if routes or not has_others:
+            for one in segments[min(routes, default=0) + 1 :]:
+                if not (_ROUTE.fullmatch(one.value) or _ROUTE_OF_LOGIN.fullmatch(one.value)):
+                    yield one
+
+    def _is_given(self, exchange: Exchange, one: Field) -> bool:
+        """Return whether the application has told the client to send a value."""
+        before = Before(self._exchanges, exchange)
+        if looks_random(one.value) or len(one.value) >= 16:
+            return before.has(one.value) or one.value in before.cookies
+        finders = (TakeFinder(page, {}, may_grow=False) for page in before.exchanges)
+        takes = filter(None, (finder.find_value(one) for finder in finders))
+        return any(one.name in (take.field, take.json) for take in takes if one.name)
+
+    # -- no login ----------------------------------------------------------------------------------
+
+    def suspects_without_login(self) -> Iterator[tuple[Exchange, Field]]:
+        """Yield the values with which single requests may prove who sends them."""
+        by_request = {(one.method, one.path): self.values[one] for one in self._exchanges}
+        counts = Counter(value for values in by_request.values() for value in _texts_of(values))
+        for exchange, values in self.values.items():
+            for one in values:
+                is_repeated = one.place is not Place.PATH and counts[one.name, one.value] > 1
+                if self._is_suspect(exchange, one, is_repeated=is_repeated):
+                    yield exchange, one
+
+    def _is_suspect(self, exchange: Exchange, one: Field, *, is_repeated: bool) -> bool:
+        if one.value in self._required:
+            return not (is_user(one) or is_token(one) or self._is_given(exchange, one))
+        if exchange.is_asset or one.place in (Place.FILE, Place.FILE_NAME, Place.COOKIE):
+            return False
+        is_short = len(one.value) < MIN_PIN_LENGTH
+        if is_short or _is_harmless(one) or _is_computed(exchange, one):
+            return False
+        if is_positional(one) and one.value.encode() != exchange.body:
+            is_default = one.value.lower() in COMMON_WORDS
+            return is_default or not Before(self._exchanges, exchange).has(one.value)
+        return (is_repeated or _looks_like_key(one.value)) and not self.is_shown(one.value)
+
+    def is_own_key(self, exchange: Exchange, one: Field) -> bool:
+        """Return whether a header or a cookie has a generated value that no reply has given."""
+        if one.place not in (Place.HEADER, Place.COOKIE) or not _looks_like_key(one.value):
+            return False
+        if _is_harmless(one) or is_signature(exchange, one) or self.is_shown(one.value):
+            return False
+        return not _is_in_headers(self._exchanges, one.value)
+
+
+def _looks_like_key(text: str) -> bool:
+    return looks_random(text) and not re.search(r" |://|^\d{4}-\d\d-\d\d", text)
+
+
+def _is_computed(exchange: Exchange, one: Field) -> bool:
+    return bool(MADE_UP.search(one.value)) or is_signature(exchange, one)
+
+
+def _texts_of(values: Sequence[Field]) -> set[tuple[str, str]]:
+    return {(one.name, one.value) for one in values}
+
+
+def _is_in_headers(exchanges: Sequence[Exchange], text: str) -> bool:
+    return any(text in value for one in exchanges for _, value in one.reply_headers)
+
+
+def _may_be_session(one: Field) -> bool:
+    is_unnamed = is_positional(one) or one.place in (Place.HEADER, Place.COOKIE)
+    return is_token(one) or (is_unnamed and looks_random(one.value))
+
+
+def _is_harmless(one: Field) -> bool:
+    is_small_number = one.value.isdigit() and len(one.value) < MIN_PIN_LENGTH
+    if one.value in SWITCHES or is_small_number or is_token(one):  # a token is hidden anyway
+        return True
+    if one.place is Place.PATH:
+        return False
+    return is_user(one) or one.last_word in _HARMLESS_NAMES or one.name.startswith("xmlns")
