@@ -21,22 +21,26 @@ _CALL = msgspec.json.Decoder(Call)
 def perform(replayer: Replayer, call: Call) -> Result:
     """Make a call, and return its result or its error."""
     try:
-        match call.action:
-            case "write":
-                return Result(call.number, written=replayer.write(call.id))
-            case "write_logged_out":
-                return Result(call.number, written=replayer.write_logged_out(call.id))
-            case "read":
-                return Result(call.number, text=replayer.read(call.id, call.written))
-            case "log_in":
-                replayer.log_in()
-            case "open_pages":
-                replayer.open_pages()
+        return _dispatch(replayer, call)
     except VisitError as error:
         return Result(call.number, stop=error.stop)
     except Exception as error:  # its caller would otherwise wait for it
         return Result(call.number, failure=repr(error))
-    return Result(call.number)
+
+
+def _dispatch(replayer: Replayer, call: Call) -> Result:
+    match call.action:
+        case "write":
+            return Result(call.number, written=replayer.write(call.id))
+        case "write_logged_out":
+            return Result(call.number, written=replayer.write_logged_out(call.id))
+        case "read":
+            return Result(call.number, text=replayer.read(call.id, call.written))
+        case "open_pages":
+            return Result(call.number, displaced=replayer.open_pages())
+        case "log_in":
+            replayer.log_in()
+            return Result(call.number)
 
 
 def main() -> None:

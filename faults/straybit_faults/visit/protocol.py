@@ -62,5 +62,6 @@ class Result(msgspec.Struct, frozen=True, omit_defaults=True):
     number: int
     text: str = ""
     written: dict[str, str] = {}
+    displaced: list[int] = []
     stop: Stop | None = None
     failure: str = ""

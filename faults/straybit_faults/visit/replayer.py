@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import secrets
 import threading
 import time
 import uuid
-from collections.abc import Collection, Coroutine, Mapping
+from collections.abc import Coroutine, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TypeVar
 
 import aiohttp
 
+from straybit_faults.visit.lists import ListWatch, UndecidedError, await_text
 from straybit_faults.visit.protocol import VisitError
 from straybit_faults.visit.records import ID, NAME, Section, Visit
 from straybit_faults.visit.session import Session
@@ -37,6 +40,8 @@ class Replayer:
         self._server = via or visit.address
         self._session: Session | None = None
         self._sent_words: set[str] = set()
+        pages = () if visit.edits else visit.pages
+        self._lists = [ListWatch(self._sent_words, self._add_row) for _ in pages]
         self._logging_in: asyncio.Task[Session] | None = None
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="visit", daemon=True)
@@ -59,9 +64,13 @@ class Replayer:
         """Return the last reply of `read`. `written` is what `write` has returned."""
         return self._run(self._show("read", {**self._new_values(id), **written, ID: id}))
 
-    def open_pages(self) -> None:
-        """Send the requests of `pages`. In a list, new writes may displace the old data."""
-        self._run(self._show("pages", {}, newer=() if self._visit.edits else self._sent_words))
+    def open_pages(self) -> list[int]:
+        """Send the requests of `pages`, and return those whose old text our writes have displaced.
+
+        It may write once to find that out. Requests are counted from 0.
+        """
+        self._run(self._show("pages", {}, lists=self._lists))
+        return [index for index, watch in enumerate(self._lists) if watch.full_with is not None]
 
     def close(self) -> None:
         """Close the connections, and end the thread."""
@@ -98,6 +107,14 @@ class Replayer:
             raise
         return written
 
+    async def _add_row(self) -> str:
+        id = f"n{secrets.token_hex(10)[1:]}"
+        with suppress(VisitError):
+            written = await self._write(id)
+            if id in await await_text(partial(self._show, "read", written), id):
+                return id
+        raise UndecidedError
+
     async def _write_logged_out(self, id: str) -> dict[str, str]:
         session = self._session or await self._renew()
         self._session = None
@@ -106,11 +123,11 @@ class Replayer:
         return written
 
     async def _show(
-        self, section: Section, values: Mapping[str, str], *, newer: Collection[str] = ()
+        self, section: Section, values: Mapping[str, str], *, lists: Sequence[ListWatch] = ()
     ) -> str:
         session = self._session or await self._renew()
         with suppress(KeyError):  # the write was not acknowledged, so a value is unknown
-            _, reply = await session.follow(section, values, newer=newer)
+            _, reply = await session.follow(section, values, lists=lists)
             return reply.text if reply else ""
         return ""
 

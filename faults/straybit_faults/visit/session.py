@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import base64
-from collections.abc import Collection, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 import aiohttp
 from msgspec.structs import replace
 from yarl import URL
 
 from straybit_faults.visit.bodies import build_body, build_path
+from straybit_faults.visit.lists import ListWatch, UndecidedError
 from straybit_faults.visit.protocol import Stop, VisitError
-from straybit_faults.visit.records import Request, Section, Visit
+from straybit_faults.visit.records import Expect, Request, Section, Visit
 from straybit_faults.visit.replies import Reply, excerpt_of, find_mismatch, take_value
 from straybit_faults.visit.templates import fill
 
@@ -45,33 +47,37 @@ class Session:
         self._is_anonymous = True
 
     async def follow(
-        self, section: Section, own: Mapping[str, str], *, newer: Collection[str] = ()
+        self, section: Section, own: Mapping[str, str], *, lists: Sequence[ListWatch] = ()
     ) -> tuple[dict[str, str], Reply | None]:
         """Send the requests of a section. Return `own` with what they took, and the last reply.
 
-        A reply with one of the words `newer` need not show what it did: they may have displaced it.
+        `lists` has a watch for each request, if writes may displace what it should show.
         Raises VisitError.
         """
         own, reply = dict(own), None
         for index, request in enumerate(self._visit.requests(section)):
             values = self._values | own
-            try:
-                async with asyncio.timeout(REQUEST_TIMEOUT_S):
-                    reply = await self._send(request, values)
-            except TimeoutError:
-                reason = f"got no reply within {REQUEST_TIMEOUT_S:g} s"
-                raise VisitError(Stop(section, index, "timeout", reason)) from None
-            except (aiohttp.ClientError, OSError, ValueError) as error:
-                reason = _describe(error, self._visit.address)
-                raise VisitError(Stop(section, index, "connection", reason)) from None
-            reason = _judge(request, reply, values, own)
-            if reason and any(word in reply.text for word in newer):
-                lenient = replace(request, expect=replace(request.expect, shows=()))
-                reason = _judge(lenient, reply, values, own)
+            ask = partial(self._ask, section, index, values)
+            reply = await ask()
+            expect = request.expect
+            if lists:
+                expect = await _allow_displacement(expect, reply, values, lists[index], ask)
+            reason = find_mismatch(reply, expect, values) or _take(request, reply, values, own)
             if reason:
                 stop = Stop(section, index, "reply", reason, reply.status, excerpt_of(reply.text))
                 raise VisitError(stop)
         return own, reply
+
+    async def _ask(self, section: Section, index: int, values: Mapping[str, str]) -> Reply:
+        try:
+            async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                return await self._send(self._visit.requests(section)[index], values)
+        except TimeoutError:
+            reason = f"got no reply within {REQUEST_TIMEOUT_S:g} s"
+            raise VisitError(Stop(section, index, "timeout", reason)) from None
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            reason = _describe(error, self._visit.address)
+            raise VisitError(Stop(section, index, "connection", reason)) from None
 
     async def _send(self, request: Request, values: Mapping[str, str]) -> Reply:
         path = build_path(request, values)
@@ -126,10 +132,32 @@ async def _read_body(response: aiohttp.ClientResponse) -> bytes:
     return bytes(content)
 
 
-def _judge(request: Request, reply: Reply, values: Mapping[str, str], taken: dict[str, str]) -> str:
-    """Return what is wrong with a reply, or else add its values to `taken`."""
-    if mismatch := find_mismatch(reply, request.expect, values):
-        return mismatch
+async def _allow_displacement(
+    expect: Expect,
+    reply: Reply,
+    values: Mapping[str, str],
+    watch: ListWatch,
+    ask: Callable[[], Awaitable[Reply]],
+) -> Expect:
+    """Return what to expect of a page: no old text, if our writes have pushed that off."""
+    lenient = replace(expect, shows=())
+
+    async def open_page() -> str:
+        again = await ask()
+        if find_mismatch(again, lenient, values):
+            raise UndecidedError
+        return again.text
+
+    if not find_mismatch(reply, expect, values):
+        watch.reset()
+    elif not find_mismatch(reply, lenient, values):
+        with suppress(UndecidedError):
+            return lenient if await watch.is_displaced(reply.text, open_page) else expect
+    return expect
+
+
+def _take(request: Request, reply: Reply, values: Mapping[str, str], taken: dict[str, str]) -> str:
+    """Add the values of a reply to `taken`, or return which one it lacks."""
     for name, take in request.take.items():
         try:
             taken[name] = take_value(take, reply, values)

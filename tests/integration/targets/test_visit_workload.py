@@ -158,15 +158,53 @@ def test_the_probe_needs_a_new_login_and_the_old_data(notebook, client_of):
     assert "does not show 'Welcome back'" in probe.find_failure(0)
 
 
-def test_old_data_that_new_writes_push_off_a_page_is_no_harm(notebook, client_of):
-    """A list that is empty is."""
-    notebook.flaws.add("pages")
-    notebook.add_note("Welcome back")
+def client_with_list(notebook, client_of, *, old_count):
+    """Return a client whose page lists some old notes. It must show the oldest."""
+    for text in ["Welcome back", *(f"Note {number}" for number in range(1, old_count))]:
+        notebook.add_note(text)
     client = client_of(NOTES.replace("GET /\n", "GET /notes\n"))
-    written(client, count=25)
+    assert VisitProbe(client).find_failure(0) == ""
+    return client
+
+
+@pytest.mark.parametrize(("old_count", "new_count"), [(1, 25), (25, 1), (10, 60)])
+def test_old_data_that_new_writes_push_off_a_page_is_no_harm(
+    notebook, client_of, old_count, new_count
+):
+    """One more write shows that, and the page is named as not tested. An empty list is harm."""
+    notebook.flaws.add("pages")
+    client = client_with_list(notebook, client_of, old_count=old_count)
+    written(client, new_count)
     assert "Welcome back" not in notebook.list_notes()
+    assert VisitProbe(client).find_failure(0) == VisitProbe(client).find_failure(0) == ""
+    assert len(notebook.notes) == old_count + new_count + 1
+    (gap,) = client.describe_gaps()
+    assert "`GET /notes` in line 18" in gap
+    notebook.notes.clear()
+    assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
+
+
+@pytest.mark.parametrize("flaws", [(), ["pages"]], ids=["whole list", "list with pages"])
+def test_a_page_that_lists_new_writes_must_still_show_its_old_data(notebook, client_of, flaws):
+    """The loss stays, even once later writes have filled the page."""
+    notebook.flaws.update(flaws)
+    client = client_with_list(notebook, client_of, old_count=3)
+    written(client)
+    notebook.notes[1] = None
+    assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
+    written(client, count=30)
+    assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
+    assert list(client.describe_gaps()) == []
+
+
+def test_a_full_page_that_has_lost_all_is_not_mended_by_a_new_write(notebook, client_of):
+    """Its old text had been pushed off before, but now there is room for it."""
+    notebook.flaws.add("pages")
+    client = client_with_list(notebook, client_of, old_count=1)
+    written(client, count=25)
     assert VisitProbe(client).find_failure(0) == ""
     notebook.notes.clear()
+    written(client)
     assert "does not show 'Welcome back'" in VisitProbe(client).find_failure(0)
 
 

@@ -60,9 +60,9 @@ class VisitorReplayer:
         """Read a stored id back by replaying recorded `read` requests; return the last reply."""
         return self._call("read", id, written).text
 
-    def open_pages(self) -> None:
-        """Request the web pages that are listed under `pages` in a recorded browser visit."""
-        self._call("open_pages")
+    def open_pages(self) -> list[int]:
+        """Request the visit's `pages`, and return those whose old text writes have displaced."""
+        return self._call("open_pages").displaced
 
     def close(self) -> None:
         """End the process that replays recorded requests. Calls that still wait for it fail."""

@@ -204,6 +204,7 @@ class ComposeHost(TargetHost):
         others = {service_of(name) for name in services.names if not services.known_store(name)}
         others = others.difference(description.driven, proxies, self.untested)
         lines += self.callers.describe_unchecked(others, self.writes.links | self.visited_links)
+        lines += [line for client in self.visits.values() for line in client.describe_gaps()]
         lines += self.other_gaps
         lines += [line for store in self.driven for line in store.describe_gaps()]
         of_copy = services.copy.describe_limits() if services.copy else ()

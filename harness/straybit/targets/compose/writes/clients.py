@@ -92,8 +92,8 @@ class Replaying(Protocol):
     def read(self, id: str, written: Written) -> str:
         """Send the requests of `read` for an id, and return the last reply."""
 
-    def open_pages(self) -> None:
-        """Send the requests of `pages`."""
+    def open_pages(self) -> list[int]:
+        """Send the requests of `pages`, and return those whose old text writes have displaced."""
 
 
 class VisitClient(ApplicationClient):
@@ -107,6 +107,7 @@ class VisitClient(ApplicationClient):
         self._replayer = replayer
         self.edits = file.visit.edits
         self.has_login = bool(file.visit.login)
+        self._displaced: set[int] = set()
 
     @property
     @override
@@ -150,7 +151,15 @@ class VisitClient(ApplicationClient):
     def open_pages(self) -> None:
         """Check the `pages` of the visit."""
         with self._naming_lines():
-            self._replayer.open_pages()
+            self._displaced.update(self._replayer.open_pages())
+
+    def describe_gaps(self) -> Iterator[str]:
+        """Yield a sentence for each page that could not always be checked for its old text."""
+        for index in sorted(self._displaced):
+            yield (
+                f"The old text of {self.file.name_request('pages', index)}: straybit's writes have "
+                "pushed it off that list. Name a page that shows one old item."
+            )
 
     @contextmanager
     def _naming_lines(self) -> Iterator[None]:
