@@ -1,5 +1,6 @@
 """`straybit test` on suites that exist already, and a project's own `pytest` beside one."""
 
+import shlex
 import sys
 from pathlib import Path
 
@@ -59,6 +60,16 @@ def straybit_test(pytester, monkeypatch):
 def test_the_exit_code_is_the_verdict(straybit_test, arguments, code):
     """A failure outweighs a missing verdict, and a run that has tested nothing has none."""
     assert straybit_test(*arguments).ret == code
+
+
+def test_a_failure_is_repeated_with_the_same_program(straybit_test, pytester):
+    """The user may have no pytest, and no straybit on the PATH."""
+    (line,) = [one for one in straybit_test("-k", "fails").outlines if one.startswith("repeat: ")]
+    words = shlex.split(line.removeprefix("repeat: "))
+    assert (Path(words[0]).name, words[1]) == ("straybit", "test")
+    again = pytester.run(*words)
+    assert again.ret == 1
+    assert line in again.outlines
 
 
 def test_an_earlier_report_is_no_verdict(straybit_test):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stdout, suppress
@@ -13,6 +14,7 @@ import click
 
 from straybit.backends.signals import TimeLimit, TimeLimitReached
 from straybit.cli._campaigns import compare_outcomes, list_folders
+from straybit.cli._launcher import PROGRAM
 from straybit.cli._nested import run_command
 from straybit.cli._options import emit, fresh_folder
 from straybit.cli._pytest import run_pytest
@@ -140,6 +142,10 @@ def _runnable_words(command_line: str, trial_id: str) -> list[str]:
     except ValueError:
         words = []
 
+    for at, (program, command) in enumerate(itertools.pairwise(words)):
+        if (Path(program).name, command) == (PROGRAM, "test"):  # whatever has launched that
+            words = ["pytest", *words[at + 2 :]]
+            break
     is_pytest = words[:1] == ["pytest"]
     is_straybit = len(words) > 1 and words[0] == "straybit" and words[1] in REPEATABLE_COMMANDS
     if not (is_pytest or is_straybit):

@@ -14,9 +14,12 @@ import pytest
 from straybit.cli._applications import say
 from straybit.cli._draft import draft_suite, print_findings
 from straybit.cli._errors import one_line
+from straybit.cli._launcher import find_launcher
 from straybit.cli._project import Project, files_option, find_project, list_files
 from straybit.inputs.suite_files import DESCRIPTION
+from straybit.pytest_plugin.commands import RUNNER
 from straybit.pytest_plugin.verdict import VerdictReader
+from straybit.targets.compose.copying.addresses import setting
 from straybit.targets.compose.description.files import described_files
 
 _TEST_FILES = ("test_*.py", "*_test.py")
@@ -76,7 +79,8 @@ def command(files: Sequence[Path], arguments: Sequence[str]) -> None:
         path = str(project.folder)
 
     reader = VerdictReader()
-    status = pytest.main([path, *options], plugins=[reader])
+    with setting({RUNNER: shlex.join([*find_launcher(), "test"])}):
+        status = pytest.main([path, *options], plugins=[reader])
     code, reason = reader.judge(status)
     if reason:
         say(f"straybit: no verdict: {reason}")

@@ -16,6 +16,9 @@ import pytest
 from straybit.apps.scan.pytest.options import SEED, setting
 from straybit.pytest_plugin.suite_target import is_target_explicit
 
+RUNNER = "STRAYBIT_TEST_COMMAND"
+"""The variable in which `straybit test` tells all processes of its run how it was started."""
+
 _KEPT_OPTIONS = (
     "-c",
     "--config-file",
@@ -50,7 +53,8 @@ def repeat_command(
         del values["target"]  # the test never got it, and its own suite may name another
     options = [f"--straybit-{name}={value}" for name, value in values.items() if value]
     test = locate_test(config, nodeid, path)
-    return shlex.join(["pytest", test, *list_kept_arguments(config), *options])
+    runner = shlex.split(os.environ.get(RUNNER, "pytest"))
+    return shlex.join([*runner, test, *list_kept_arguments(config), *options])
 
 
 def locate_test(config: pytest.Config, nodeid: str, path: Path | None = None) -> str:

@@ -80,7 +80,13 @@ def test_a_second_run_leaves_the_only_copy_alone(run, tmp_path):
     """The first has replaced the containers, and could not put the files back."""
     assert run(TWO, fails="cp - ")[-1] == "cp|-|shop-web-1:/srv"
     assert run(TWO, content="empty") == []
-    assert [file.read_text() for file in (tmp_path / "saved-data").iterdir()] == ["old\n"] * 2
+    assert [file.read_text() for file in tmp_path.glob("saved-data/*.tar")] == ["old\n"] * 2
+
+
+def test_git_ignores_the_saved_data(run, tmp_path):
+    """It has the user's uploads and databases."""
+    run(TWO)
+    assert (tmp_path / "saved-data/.gitignore").read_text() == "*\n"
 
 
 def test_a_log_that_the_stop_has_removed_is_no_failure(run):

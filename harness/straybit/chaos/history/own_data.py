@@ -203,6 +203,8 @@ class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     at_rest: int = 0
     in_mounts: int = 0
+    changing_in_mounts: int = 0
+    """How many other files are in mounts. They have changed without a fault."""
     hashed: int = 0
     folders: tuple[FolderChange, ...] = ()
     unused_points: tuple[str, ...] = ()

@@ -27,6 +27,7 @@ FOLDER = "saved-data"
 STORE_TIMEOUT_S = 900
 """How long a store may take to write its data in another form."""
 
+_MAKE_FOLDER = (f"mkdir -m 700 {FOLDER}", f"echo '*' > {FOLDER}/.gitignore")
 _TAR = "docker run --rm -i -u 0 --network none --entrypoint tar"
 _UNPACKING = "--numeric-owner -xpf - -C /"
 _LIST_ARGUMENTS = "docker inspect -f '{{range .Args}}{{println .}}{{end}}'"
@@ -139,7 +140,7 @@ class _Move:
     def arrange(self, *, prepare: list[str], replace: str, start: list[str]) -> list[Command]:
         """Return all commands in their order."""
         stages = {
-            Stage.PREPARE: [f"mkdir -m 700 {FOLDER}", *prepare] if self.paths else prepare,
+            Stage.PREPARE: [*_MAKE_FOLDER, *prepare] if self.paths else prepare,
             Stage.SAVE: list(self._save()),
             Stage.REPLACE: [replace],
             Stage.RESTORE: [self._put_back(one) for one in self.paths],

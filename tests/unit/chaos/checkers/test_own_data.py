@@ -154,6 +154,16 @@ def test_an_application_without_rows_and_mounted_files_has_no_data(files, is_emp
     assert record_data(history, zero=0).has_no_data == is_empty
 
 
+@pytest.mark.parametrize(("writer", "is_empty"), [("visitor", False), ("db", True)])
+def test_an_application_whose_only_file_is_edited_has_data(writer, is_empty):
+    """Without writes through the application, such a file may be a log."""
+    history = outage_history()
+    files = FileCheck(changing_in_mounts=1)
+    history.own_data = (OwnDataCheck(store="web", item="file", service="web", files=files),)
+    history.workloads = (StoreLayout(name="notes", writers=(writer,)),)
+    assert record_data(history, zero=0).has_no_data == is_empty
+
+
 @pytest.mark.parametrize("problems", [(), ("web is down",)])
 def test_unread_files_are_a_gap_unless_their_service_is_down(problems):
     """Otherwise, a note is enough."""

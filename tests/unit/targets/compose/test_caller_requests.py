@@ -195,6 +195,15 @@ def test_each_use_of_a_store_is_checked_or_named():
     assert [line.partition(":")[0] for line in lines] == ["cron", "web with db", "mail"]
 
 
+def test_a_worker_through_which_writes_pass_is_checked():
+    """It needs no `healthcheck` for that."""
+    description = Description(callers={"worker": CallerSettings(), "cron": CallerSettings()})
+    services = ["worker", "cron"]
+    written = [("worker", "queue")]
+    lines = describe_unchecked(description, services, [], only_running=services, written=written)
+    assert [line.partition(":")[0] for line in lines] == ["cron"]
+
+
 def test_only_connections_that_were_over_in_time_are_not_parsed():
     """An open one may have subscribed, and the reader has the beginning of an older one."""
     lives = {

@@ -30,6 +30,7 @@ from straybit.chaos.history.own_data import OwnDataCheck
 from straybit.chaos.history.problems import Problem, ProblemKind, sentences
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.survey import Dataset
+from straybit.chaos.history.visitor import names_visitor
 from straybit.journal.data_checks import DataCheck
 
 MAX_LINES = 5
@@ -153,7 +154,9 @@ class OwnDataFindings(DataFindings):
         doubts += [line for one in checks for line in _describe_objects(one)]
         caches = {layout.name for layout in self.history.workloads if layout.is_cache}
         has_read_stores = {one.name for one in self.history.surveys} <= {*amounts, *caches}
-        is_empty = has_read_stores and lacks_data(checks) and not self.proven
+        writers = (node for layout in self.history.workloads for node in layout.writers)
+        is_in_use = any(map(names_visitor, writers))
+        is_empty = has_read_stores and lacks_data(checks, is_in_use=is_in_use) and not self.proven
         unread = list(self._describe_unread())
         if self.history.probes and self.history.probes[-1].problems:  # the result says that
             doubts += [f"in a trial that did not fully recover, {line}" for line in unread]

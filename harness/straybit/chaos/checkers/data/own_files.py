@@ -74,11 +74,15 @@ def count_compared(checks: Sequence[OwnDataCheck]) -> int:
     )
 
 
-def lacks_data(checks: Sequence[OwnDataCheck]) -> bool:
-    """Return whether a whole application was read, and had no item, and no file in any mount."""
+def lacks_data(checks: Sequence[OwnDataCheck], *, is_in_use: bool) -> bool:
+    """Return whether a whole application was read, and had no item, and no file in any mount.
+
+    A file that keeps changing may be a log. It counts if the application `is_in_use` by a visitor.
+    """
     if not any(one.files for one in checks):
         return False
     changes = [change for one in checks for change in one.changes]
     has_items = any(change.sampled or change.size or change.why_unread for change in changes)
     has_files = any(one.files.in_mounts or one.files.why_unread for one in checks if one.files)
+    has_files |= is_in_use and any(one.files.changing_in_mounts for one in checks if one.files)
     return not (has_items or has_files or any(one.compared_values for one in checks))

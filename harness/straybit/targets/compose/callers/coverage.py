@@ -15,12 +15,16 @@ def describe_unchecked(
     links: Collection[ComposeLink],
     *,
     only_running: Collection[str],
+    written: Collection[tuple[str, str]] = (),
 ) -> Iterator[str]:
     """Yield a sentence for each service, or its use of a store, that no probe covers.
 
     `services` are those that are neither stores nor their proxies. For those in `only_running`, the
-    probes only see that they run.
+    probes only see that they run, unless a write passes through them. `written` has each service
+    with each store that it uses for a write through the application.
     """
+    links = [link for link in links if (link.caller, link.callee) not in written]
+    passed = {service for service, _ in written}
     callers = description.callers
     for service in sorted(callers.keys() & set(services)):
         used = stores_used_by(service, description, links)
@@ -29,7 +33,7 @@ def describe_unchecked(
                 f"{service} with {' and '.join(unchecked)}: nothing shows that {service} itself "
                 "uses that again after a fault. Name a request that does so in `callers`."
             )
-        elif service in only_running:
+        elif service in only_running and service not in passed:
             yield f"{service}: only that it runs is checked. Give it a `healthcheck`."
 
     with_commands = set[str]().union(*description.commands.values()) - {VISITOR}

@@ -321,13 +321,13 @@ class CallerWatch:
 
         The writes through the application check the links that are `written`.
         """
-        links = [link for link in self.links if (link.caller, link.callee) not in written]
         only_running = [check.name for check in self._needed if not check.is_telling]
         description = self._services.description
         return describe_unchecked(
             description,
             services,
-            links if description.callers else (),
+            self.links if description.callers else (),
+            written=written,
             only_running=only_running,
         )
 

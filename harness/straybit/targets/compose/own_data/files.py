@@ -137,9 +137,11 @@ class FileWatch:
         lasting = [point for point, one in census.storages.items() if one.place is Place.MOUNT]
         moved = [path for path, fate in fates.items() if fate is FileFate.MOVED]
         vacated = {census.folder_of(path, new_folders.__contains__) for path in moved}
+        mounted = {path for path in census.files if census.place_of(path) is Place.MOUNT}
         return FileCheck(
             at_rest=len(before.resting),
-            in_mounts=sum(census.place_of(path) is Place.MOUNT for path in before.resting),
+            in_mounts=len(mounted.intersection(before.resting)),
+            changing_in_mounts=len(mounted.difference(before.resting)),
             hashed=sum(bool(census.digests.get(path)) for path in before.resting),
             folders=group_by_folder(census, fates, rulings, new_folders.__contains__),
             unused_points=tuple(point for point in lasting if point not in used),
