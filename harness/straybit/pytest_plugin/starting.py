@@ -130,8 +130,8 @@ def get_system(
         pytest.fail(mistakes[name], pytrace=False)
     attempts = attempts_of(item)
     needs_seal = attempts.needs_seal or uses_fault(item, Disaster)
-    copies = systems.shared(CopyStarters)
-    copies.keeper = worker = item.config.stash.get(WORKER, None)
+    worker = item.config.stash.get(WORKER, None)
+    copies = systems.shared(CopyStarters, worker)
     if worker and attempts.runs_alone:
         systems.stop_systems()  # an idle copy would still be a load for the others that wait
         worker.await_others()

@@ -48,10 +48,13 @@ class Pool:
         self._possibly_damaged: set[Hashable] = set()
         self._shared: dict[type, Any] = {}
 
-    def shared(self, kind: type[C]) -> C:
-        """Return the one instance of a class, which is closed after the last system."""
+    def shared(self, kind: type[C], *arguments: object) -> C:
+        """Return the one instance of a class, which is closed after the last system.
+
+        The first call makes it with its `arguments`.
+        """
         if kind not in self._shared:
-            self._shared[kind] = kind()
+            self._shared[kind] = kind(*arguments)
         instance: C = self._shared[kind]
         return instance
 

@@ -143,10 +143,11 @@ def test_waits():
 
 
 @pytest.mark.slow
-def test_pytest_does_not_outlive_an_interrupted_replay(straybit):
+@pytest.mark.parametrize("runner", ["pytest", "uvx --from no-such-source straybit test"])
+def test_pytest_does_not_outlive_an_interrupted_replay(straybit, runner):
     """After Ctrl-C, the child process has exited by the time that straybit says so."""
     Path("test_waits.py").write_text(WAITING_TEST)
-    write_run("straybit-out/check", finding(replay="pytest test_waits.py"))
+    write_run("straybit-out/check", finding(replay=f"{runner} test_waits.py"))
     done = straybit("replay", "f1")
     assert done.returncode == 130
     assert not psutil.pid_exists(int(Path("pid").read_text()))

@@ -9,6 +9,8 @@ import pytest
 
 from straybit.chaos.cluster import Cluster
 from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.faults.application import OrderlyReboot, Reboot
+from straybit.chaos.faults.down_and_up import DownAndUp
 from straybit.chaos.trial.trials import Trials
 from straybit.journal.fixes import Move, MoveResult
 from straybit.pytest_plugin.fix.plan import OPTION, PlanFolder
@@ -19,7 +21,7 @@ from straybit.targets.compose.maintenance.whole.fix_rehearsal import rehearse_fi
 from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
 from straybit.targets.compose.system.system import ComposeSystem
 
-_ORDINARY_EVENTS = frozenset({"Reboot", "OrderlyReboot", "DownAndUp"})
+_ORDINARY_EVENTS = frozenset(fault.__name__ for fault in (Reboot, OrderlyReboot, DownAndUp))
 """The faults after which an unharmed copy still counts as the fixed application."""
 
 
@@ -101,4 +103,4 @@ def _keep_unharmed_copy(trials: Trials, system: ComposeSystem) -> None:
     kinds = {period.kind for trial in own for period in trial.history.faults}
     copy = system.require_copy("A fix")
     if kinds and kinds <= _ORDINARY_EVENTS and copy.version is copy.first_version:
-        system.disks.is_damaged = False
+        system.disks.accept_state()

@@ -112,15 +112,19 @@ class LimitWatch:
         self._locks: dict[str, threading.Lock] = defaultdict(threading.Lock)
         self._reached_at: dict[tuple[str, str], float] = {}  # by container and description
         self._is_closed = False
-        self.find_others: Callable[[], Iterable[str]] = tuple
-        """Returns a sentence for each other limit that is reached right now."""
+        self._other_limits: list[Callable[[], Iterable[str]]] = []
+
+    def watch_also(self, find_reached: Callable[[], Iterable[str]]) -> None:
+        """Watch further limits, with a function that has a sentence for each that is reached."""
+        self._other_limits.append(find_reached)
 
     def reached(self, since: float) -> list[str]:
         """Return a sentence for each container limit, such as `pids_limit`, hit after `since`."""
         for name in list(self._counters):
             self.sample(name)
-        for line in self.find_others():
-            self.note("", line)
+        for find_reached in self._other_limits:
+            for line in find_reached():
+                self.note("", line)
         return [line for (_, line), at in self._reached_at.copy().items() if at >= since]
 
     def explain_failure(self, name: str, since: float) -> str:

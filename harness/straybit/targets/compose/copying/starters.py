@@ -37,9 +37,8 @@ class CopyStarters:
     snapshot of their first copy.
     """
 
-    keeper: SeedKeeper | None = None
-
-    def __init__(self) -> None:
+    def __init__(self, keeper: SeedKeeper | None = None) -> None:
+        self._keeper = keeper
         self._starters: dict[str, CopyStarter] = {}
         self._guards: dict[str, OriginalGuard] = {}
         self._cleanup = ExitStack()
@@ -67,12 +66,12 @@ class CopyStarters:
         if key in self._starters:
             return self._starters[key]
         engine = self._cleanup.enter_context(closing(find_engine()))
-        handover = self.keeper.find_seed() if self.keeper else None
+        handover = self._keeper.find_seed() if self._keeper else None
         if handover and handover.key == key:
             engine.api.timeout = TRANSFER_TIMEOUT_S
             self._starters[key] = _unpack(handover.starter, engine, say)
         else:
-            owner = self.keeper.owner if self.keeper else this_owner()
+            owner = self._keeper.owner if self._keeper else this_owner()
             original = _read_original(application.on_engine(engine), say, owner=owner)
             seed = _take_seed(original, description, say, owner=owner)
             self._cleanup.callback(seed.close)
@@ -85,7 +84,7 @@ class CopyStarters:
         This does nothing if one has been shared already. `private_bytes` is the size of the copy's
         private disks. Raises EngineError.
         """
-        if self.keeper is None or self.keeper.find_seed():
+        if self._keeper is None or self._keeper.find_seed():
             return
         key = _key_of(copy.original)
         starter = self._starters[key]
@@ -99,7 +98,7 @@ class CopyStarters:
         )
         starter.may_concede = False
         handover = Handover(key=key, starter=_pack(starter), removal=seed.removal)
-        self.keeper.keep_seed(handover, footprint)
+        self._keeper.keep_seed(handover, footprint)
         seed.abandon()
 
     def close(self) -> None:

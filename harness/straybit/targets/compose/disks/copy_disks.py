@@ -76,7 +76,7 @@ class CopyDisks:
         self._rot_agent: AgentContainer | None = None
         self._targets: Collection[str] | None = None
         """The volumes that this test can damage; None before its first fault of a disk."""
-        services.limits.find_others = self._describe_full_disks
+        services.limits.watch_also(self._describe_full_disks)
 
     # -- where the data is -------------------------------------------------------------------------
 
@@ -255,6 +255,14 @@ class CopyDisks:
         """Sort containers by the IP addresses that they had before the first fault, if any."""
         ranks = {name: rank for rank, name in enumerate(self._start_order)}
         return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
+
+    def note_damage(self) -> None:
+        """Note that a fault changes the copy's files or containers, so no later test may use it."""
+        self.is_damaged = True
+
+    def accept_state(self) -> None:
+        """Let the copy count as undamaged as it is now, since it was shown to be unharmed."""
+        self.is_damaged = False
 
     def release(self) -> None:
         """Stop a test's helper containers, and note whether the next test needs a new copy."""

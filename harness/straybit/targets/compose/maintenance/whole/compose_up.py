@@ -61,7 +61,7 @@ class WholeUp(ApplicationChange):
 
     @override
     def prepare(self) -> None:
-        self._system.disks.is_damaged = True
+        self._system.disks.note_damage()
 
     def stop(self) -> None:
         """Replace a copy's containers with new ones, as `up` would, without starting these.

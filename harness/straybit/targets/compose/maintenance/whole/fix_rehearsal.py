@@ -52,7 +52,7 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
     check = record_data(trial.history, zero=trial.history.start)
     if check.possible_losses:
         raise InvalidTrial(f"{join_phrases(check.possible_losses)} may have lost data in it")
-    fault.system.disks.is_damaged = False  # the test begins here
+    fault.system.disks.accept_state()  # the test begins here
     return Move(
         result=MoveResult.KEEPS_DATA,
         kept=check.own_compared or {},

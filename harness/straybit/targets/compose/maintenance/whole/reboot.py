@@ -99,7 +99,7 @@ class CopyMachine(Machine):
     @override
     def prepare(self) -> None:
         self.disks.prepare()
-        self._system.disks.is_damaged = True
+        self._system.disks.note_damage()
         if reason := self.disks.why_none:
             sentence = f"The reboot loses no unsynced data, as a power failure would: {reason}."
             if sentence not in self._host.other_gaps:
