@@ -187,7 +187,7 @@ def test_ordinary_values_stay():
         [("POST /rein", {"body": b"\0\x06sesame"} | SESSION), *IN_SESSION],
         note(body={"text": "milk", "smtp": encoded('{"password": "sesame"}')}),
         [LOGIN, *note(body={"text": "milk", "as": encoded(f"ann:{ODD}")})],
-        [LOGIN, *note(body={"text": "milk", "as": ODD.encode().hex()})],
+        [LOGIN, *note(body={"text": "milk", "as": f"0x{ODD.encode().hex()}"})],
         [LOGIN, *note(body={"text": "milk", "as": json.dumps([json.dumps([ODD])])})],
         [LOGIN, *note(body={"text": "milk", ODD: True})],
     ],

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 
 MAX_LINE_BYTES = 16 * 2**20
 
-_SLASH = r"(?:\\{0,3}/|\\u002f|&#x2f;|&#0?47;)"
-_COLON = r"(?::|&#x3a;|&#0?58;)"
+_SLASH = r"(?:\\{0,3}/|\\u002f|&\#x2f;|&\#0?47;)"
+_COLON = r"(?::|&\#x3a;|&\#0?58;)"
 _ADDRESS = re.compile(
     rf"""
     (?P<namespace> xmlns(?::[\w.-]{{1,80}})?=["'][^"'\s]* )  # a name, which nobody follows
