@@ -64,8 +64,8 @@ def test_the_exit_code_is_the_verdict(straybit_test, arguments, code):
 
 def test_a_failure_is_repeated_with_the_same_program(straybit_test, pytester):
     """The user may have no pytest, and no straybit on the PATH."""
-    (line,) = [one for one in straybit_test("-k", "fails").outlines if one.startswith("repeat: ")]
-    words = shlex.split(line.removeprefix("repeat: "))
+    (line,) = [one for one in straybit_test("-k", "fails").outlines if "--straybit-seed" in one]
+    words = shlex.split(line)
     assert (Path(words[0]).name, words[1]) == ("straybit", "test")
     again = pytester.run(*words)
     assert again.ret == 1
