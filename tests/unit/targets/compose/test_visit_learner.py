@@ -1,6 +1,5 @@
 """What the learner makes of recordings that are written down here."""
 
-
 import pytest
 from written_recordings import first, note, recording
 
