@@ -40,7 +40,10 @@ def repeat_command(
     path: Path | None = None,
     settings: Mapping[str, str] | None = None,
 ) -> str:
-    """Return the command for a test in the file `path`, whose fixtures chose `settings`."""
+    """Return the pytest command that repeats one test.
+
+    `path` is the test's file, and `settings` has the options that its fixtures chose.
+    """
     names = ("target", "defences", "backend", "seed", "budgets")
     values = {name: setting(config, name) for name in names}
     values["seed"] = str(config.stash[SEED])
@@ -68,7 +71,7 @@ def locate_test(config: pytest.Config, nodeid: str, path: Path | None = None) ->
 
 
 def list_kept_arguments(config: pytest.Config) -> Iterator[str]:
-    """Yield the arguments of this run without which the test might not run in the same way."""
+    """Yield this run's pytest arguments that are needed to repeat a test in the same way."""
     takes_value = dict.fromkeys(_KEPT_OPTIONS, True) | {"--straybit-forbid-skip": False}
     takes_value |= _project_options(config)
     arguments = [str(argument) for argument in config.invocation_params.args]
