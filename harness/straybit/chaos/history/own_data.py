@@ -17,7 +17,10 @@ It is below 1, because a few new items hide the loss of old ones.
 
 
 class Place(StrEnum):
-    """The kind of storage that holds a file. Only a `MOUNT` survives `down` and `up`."""
+    """The kind of storage that holds a container's file, such as a volume or a tmpfs.
+
+    Only a `MOUNT` survives compose's `down` and `up`.
+    """
 
     LAYER = "in no volume"
     TMPFS = "in a tmpfs, and so in no volume"
@@ -26,7 +29,7 @@ class Place(StrEnum):
 
 
 class Divergence(msgspec.Struct, frozen=True, kw_only=True):
-    """A lasting difference between copies of a dataset that had agreed before."""
+    """A lasting difference between replicas of a user's dataset that had agreed before."""
 
     nodes: tuple[str, ...]
     """The nodes whose copy has changed."""
@@ -36,14 +39,17 @@ class Divergence(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Wipe(msgspec.Struct, frozen=True):
-    """A request to remove all of a dataset. The `statement` has only its verb and its target."""
+    """A service's request to empty a whole table or other dataset, such as TRUNCATE.
+
+    The `statement` has only its verb and its target.
+    """
 
     service: str
     statement: str
 
 
 class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """How one of the user's datasets differed after the recovery.
+    """How one of the user's tables or other datasets differed after a trial's recovery.
 
     An item is a row, a key, a document or a message.
     """
@@ -131,27 +137,30 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def has_loss(self) -> bool:
-        """Whether any item that the dataset had is missing, or has another value."""
+        """Whether any row or other item of the user's dataset is missing or has changed."""
         return bool(self.is_gone or self.missing or self.shrunk_by or self.changed)
 
     @property
     def compared(self) -> int:
-        """How many items were compared, by a sample or by sums."""
+        """How many of a dataset's items were compared, one by one or by sums of hashes."""
         return max(self.sampled, self.summed)
 
     @property
     def held(self) -> int:
-        """How many items the dataset is known to have had."""
+        """How many items the user's dataset is known to have had before the trial."""
         return self.size or self.compared
 
     @property
     def lost(self) -> int:
-        """How many items are known to be missing."""
+        """How many items of the user's dataset are known to be missing after the trial."""
         return max(self.missing, self.shrunk_by)
 
     @property
     def is_emptied(self) -> bool:
-        """Whether none of the dataset's old items remains. It may have new ones."""
+        """Whether one of the user's datasets has lost all the rows or other items that it had.
+
+        It may have new ones.
+        """
         if self.is_gone:
             return True
         if self.same_values or not self.has_loss:
@@ -161,7 +170,7 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
 
 class FileFate(StrEnum):
-    """What has become of a file."""
+    """What happened to one of the user's files in a trial, such as being lost or moved."""
 
     MISSING = "missing"
     EMPTIED = "emptied"
@@ -178,7 +187,7 @@ class FileFate(StrEnum):
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The files below one folder that have the same fate."""
+    """The user's files below one folder that changed in the same way during a trial."""
 
     folder: str
     place: Place
@@ -198,7 +207,8 @@ class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The result of comparing the files of one container before and after a trial.
 
-    `in_mounts` and `hashed` count among the files `at_rest`.
+    `at_rest` counts the files at rest. Of those, `in_mounts` counts the ones in a mount, and
+    `hashed` the ones that were compared by their content.
     """
 
     at_rest: int = 0
@@ -216,9 +226,9 @@ class FileCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class LostObjects(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Database objects of one `kind`, such as `index`, that a restore lacks.
+    """Database objects of one `kind`, such as `index`, that are missing after a restore.
 
-    `names` has only the first few.
+    `names` has only the first few of them.
     """
 
     kind: str
@@ -231,7 +241,7 @@ class LostObjects(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The result of comparing a store's other objects, such as indexes, after a restore."""
+    """The result of checking that a restore brought back indexes and other schema objects."""
 
     compared: int = 0
     lost: tuple[LostObjects, ...] = ()
@@ -240,7 +250,7 @@ class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The services and jobs that have `started` during a trial, apart from stores."""
+    """The application's services and jobs that started during a trial, apart from stores."""
 
     started: tuple[str, ...] = ()
     why_unread: str = ""
@@ -248,7 +258,7 @@ class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaul
 
 
 class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What an update has done to the values of a store or an SQLite file."""
+    """What an update of the application did to the values in a store or an SQLite file."""
 
     databases: tuple[DatabaseValues, ...] = ()
     accepted: tuple[str, ...] = ()
@@ -266,10 +276,10 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class MissingLog(msgspec.Struct, frozen=True):
-    """A record that an SQLite file was restored without the write-ahead log with its commits.
+    """A record that an SQLite file was restored from a backup without its write-ahead log.
 
-    A backup that SQLite has written needs no log. One that `is_plain_copy` has the same bytes as
-    the file had at the disaster, and so none of those commits.
+    A backup that SQLite itself has written needs no such log. If `is_plain_copy` is true, the
+    backup has the same bytes as the file had when it was destroyed, so it lacks the log's commits.
     """
 
     path: str
@@ -319,10 +329,10 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def compared_values(self) -> int:
-        """How many values were looked for after an update."""
+        """How many of the user's values were searched for after an application's update."""
         return sum(one.compared for one in self.update.databases) if self.update else 0
 
     @property
     def owner(self) -> str:
-        """The service or the store that has the data."""
+        """The name of the service or the store that holds the checked data."""
         return self.service or self.store

@@ -38,7 +38,7 @@ MAX_NAMED = 3
 
 
 class OwnDataFindings(DataFindings):
-    """The findings on the user's own data, which straybit has not written."""
+    """The checker's results on the user's own data, which straybit has not written."""
 
     checker = "own-data"
 
@@ -61,7 +61,7 @@ class OwnDataFindings(DataFindings):
 
     @property
     def proven(self) -> list[DatasetHarm]:
-        """The proven harm of each dataset that has any."""
+        """The proven harm to each of the user's tables or other datasets that has any."""
         return [harm for harm in self._all if not harm.excuse]
 
     def _lines(self, *risks: Risk) -> list[str]:
@@ -99,19 +99,19 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_risks(self) -> list[Risk]:
-        """Return the kinds of harm, including harm to files, which are in no store."""
+        """Return the kinds of harm to the user's own data, including files outside stores."""
         return [harm.risk for harm in self.proven if harm.risk is not Risk.NO_RECOVERY]
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return nothing, since the workload reports a node that cannot be read at all."""
+        """Return no problems, since the workload's checker already reports unreadable nodes."""
         return []
 
     @override
     def read_times(self) -> list[float]:
-        """Return the times of the reads that found harm.
+        """Return the times of the reads that found harm to the user's own data.
 
-        Only those show that the recovery had not ended.
+        Only those reads show that the recovery had not ended.
         """
         harmed = {harm.store for harm in self.proven}
         checks = [check for check in self.history.own_data if check.store in harmed]
@@ -125,7 +125,7 @@ class OwnDataFindings(DataFindings):
     def describe(self) -> tuple[list[str], list[str]]:
         """Return lines about the harm to the user's data, or a short remark if there is none.
 
-        The notes of `add_to` say how much was checked.
+        The method `add_to` reports how much of that data was checked.
         """
         problems = [*self.harm, *sentences(self.unread)]
         if not problems and (summary := summarize_update(self.history.own_data)):
@@ -135,7 +135,7 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_gaps(self) -> dict[str, str]:
-        """Return no gaps, since a storm also shows the notes of `add_to`."""
+        """Return no gaps for the user's own data, since `add_to` reports them, even in storms."""
         return {}
 
     @override
@@ -172,9 +172,9 @@ class OwnDataFindings(DataFindings):
         )
 
     def _describe_doubts(self) -> Iterator[str]:
-        """Yield a sentence for each possible harm that is not proven.
+        """Yield a sentence for each possible but unproven harm to the user's own data.
 
-        The sentences have no counts, so that a run prints each once.
+        The sentences have no counts, so that repeats are identical and a run prints each only once.
         """
         datasets = defaultdict(list)
         owners = {check.store: check.owner for check in self.history.own_data}
@@ -221,7 +221,7 @@ _UNPROVEN = {
 
 
 def name_datasets(datasets: Sequence[Dataset]) -> str:
-    """Name datasets in a phrase such as `your table a (also b, c, and 2 more)`."""
+    """Return a phrase that lists datasets, such as `your table a (also b, c, and 2 more)`."""
     others = [dataset.name for dataset in datasets[1:MAX_NAMED]]
     if len(datasets) > MAX_NAMED:
         others.append(f"and {len(datasets) - MAX_NAMED} more")
@@ -230,7 +230,11 @@ def name_datasets(datasets: Sequence[Dataset]) -> str:
 
 
 def _describe_objects(check: OwnDataCheck) -> Iterator[str]:
-    """Yield what a restore lacks without known harm, and what was not compared after it."""
+    """Yield notes on a restored store's schema objects, such as indexes and roles.
+
+    They name the objects that were not compared, and the missing ones that no service is known to
+    use.
+    """
     if check.not_compared:
         yield f"after the restore of {check.store}, straybit did not compare {check.not_compared}"
     if check.objects is None:

@@ -16,9 +16,9 @@ NO_DATA_YET = (
 
 
 def describe_files(check: OwnDataCheck) -> str:
-    """Describe how many files were compared.
+    """Describe how many of the user's files a trial has compared in one container.
 
-    For a check of anything else, return an empty string.
+    Return an empty string if the given result is not about files.
     """
     if (files := check.files) is None:
         return ""
@@ -46,7 +46,10 @@ def _describe_disposable(files: FileCheck) -> Iterator[str]:
 
 
 def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
-    """Yield a warning about lost files that were not judged, as in histories of 0.10."""
+    """Yield a warning if a container lost files and nothing shows whether that is harm.
+
+    That happens in histories that version 0.10 wrote.
+    """
     changes = check.files.folders if check.files else ()
     lost = (one for one in changes if one.fate is not FileFate.REWRITTEN)
     if folders := [one.folder for one in lost if not (one.evidence or one.disposable)]:
@@ -55,15 +58,15 @@ def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
 
 
 def list_some(names: Iterable[str]) -> str:
-    """Return the first few different names as a phrase."""
+    """Join the first few distinct strings with commas, and add `and more` if some are left."""
     unique = list(dict.fromkeys(names))
     return ", ".join(unique[:MAX_FOLDERS]) + " and more" * (len(unique) > MAX_FOLDERS)
 
 
 def count_compared(checks: Sequence[OwnDataCheck]) -> int:
-    """Count the compared files, and the compared rows and values of SQLite.
+    """Count the user's files, and SQLite rows and values, that a trial has compared.
 
-    Stores are left out, because the workload's writes count for them.
+    Data in stores is left out, because the workload's writes are counted for those.
     """
     files = sum(one.files.at_rest for one in checks if one.files and not one.files.why_unread)
     values = sum(one.compared_values for one in checks if one.service)
@@ -75,10 +78,7 @@ def count_compared(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def lacks_data(checks: Sequence[OwnDataCheck], *, is_in_use: bool) -> bool:
-    """Return whether a whole application was read, and had no item, and no file in any mount.
-
-    A file that keeps changing may be a log. It counts if the application `is_in_use` by a visitor.
-    """
+    """Return whether a whole application was read, and had no rows and no file in any mount."""
     if not any(one.files for one in checks):
         return False
     changes = [change for one in checks for change in one.changes]
