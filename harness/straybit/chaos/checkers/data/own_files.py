@@ -78,7 +78,10 @@ def count_compared(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def lacks_data(checks: Sequence[OwnDataCheck], *, is_in_use: bool) -> bool:
-    """Return whether a whole application was read, and had no rows and no file in any mount."""
+    """Return whether a whole application was read, and had no rows and no file in any mount.
+
+    A file that keeps changing may be a log. It counts if the application `is_in_use` by a visitor.
+    """
     if not any(one.files for one in checks):
         return False
     changes = [change for one in checks for change in one.changes]
