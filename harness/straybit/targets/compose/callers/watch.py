@@ -51,11 +51,10 @@ _PROBE = "callers"
 
 
 class CallerWatch:
-    """Checks that the `callers` work and the visitor is served, before and during trials.
+    """Checks that the callers work and that the visitor is served, before and during trials.
 
-    Methods raise BackendError and ProxyError.
-
-    Each of `visits` returns what fails in a session that began after the given time.
+    Each function in `visits` replays a recorded browser visit in a session that began after the
+    given time, and returns what fails. Methods raise BackendError and ProxyError.
     """
 
     def __init__(
@@ -80,9 +79,9 @@ class CallerWatch:
 
     @cached_property
     def _checks(self) -> list[ServiceCheck]:
-        """The check of each container in `callers`, callees first and consumers last.
+        """The objects that probe each caller's container, with callees first and consumers last.
 
-        A consumer has nothing to acknowledge while its producer fails.
+        A consumer of a queue has nothing to acknowledge while its producer fails.
         """
         services = self._services
         if not services.description.callers:
@@ -145,7 +144,7 @@ class CallerWatch:
             raise TargetError(f"Without any fault, {reason}. Make it work, or change {key}.")
 
     def prepare(self) -> None:
-        """Get the callers working before a trial, and learn the answers of their pages.
+        """Get the callers working before a trial, and learn the usual replies of their web pages.
 
         Those that an earlier fault has broken for good are left out, so that the rest is tested.
         """
@@ -172,7 +171,10 @@ class CallerWatch:
             self._left_out.setdefault(name, problems[0])
 
     def _record_links(self) -> bool:
-        """Record the links from callers to stores, and return whether any had to be cut for it."""
+        """Start recording the traffic from callers to their stores.
+
+        Return whether any open connections had to be closed for that.
+        """
         links, traffic = self._recorder, self._traffic
         pairs = {
             (service_of(check.name), callee)
@@ -240,7 +242,10 @@ class CallerWatch:
     # -- after its faults --------------------------------------------------------------------------
 
     def probes(self, since: float) -> list[HealthProbe]:
-        """Return the health probes of all callers, whose stores have worked from `since`."""
+        """Return the probes that tell whether each caller works again.
+
+        `since` is the time from which their stores have worked.
+        """
         checks = [check for check in self._needed if check.name not in self._broken]
         probes = [self._probe(one, one.find_absence, is_symptom=one.is_telling) for one in checks]
         probes += [self._probe(one, one.find_failures) for one in checks]
@@ -257,7 +262,7 @@ class CallerWatch:
 
     @property
     def optional(self) -> list[str]:
-        """The containers that only get warnings."""
+        """The containers of the callers marked `optional`, whose failure is only a warning."""
         callers = self._services.description.callers
         services = {service for service, settings in callers.items() if settings.optional}
         return [name for name in self._services.names if service_of(name) in services]
@@ -273,9 +278,10 @@ class CallerWatch:
         return HealthProbe(_PROBE, run, is_symptom=is_symptom, dependent=check.name)
 
     def _find_missing_requests(self, check: ServiceCheck, since: float) -> list[Problem]:
-        """Return the requests that a container fails to make, as the last step of its check.
+        """Return a problem for each store that a caller does not use again, as its last probe.
 
-        A new process that cannot bear a closed connection keeps its connections.
+        If a restarted service is known to break when a connection is closed, its connections are
+        left open.
         """
         is_new = check.started_at > self._prepared_at
         is_fragile = service_of(check.name) in self._services.fragile
@@ -285,7 +291,7 @@ class CallerWatch:
 
     @contextmanager
     def also_checking(self, find_problems: Callable[[str], list[Problem]]) -> Iterator[None]:
-        """During the block, add a last check for each container that passes all others."""
+        """During the block, also run `find_problems` on each caller whose other probes pass."""
         self._last_checks.append(find_problems)
         try:
             yield
@@ -293,7 +299,10 @@ class CallerWatch:
             self._last_checks.remove(find_problems)
 
     def behind(self, name: str) -> list[str]:
-        """Return a container and the `callers` that it calls; or all, for the whole application."""
+        """Return a container, and the containers of the callers that it calls in turn.
+
+        For a name that stands for the whole application, return all callers.
+        """
         callers = [check.name for check in reversed(self._needed)]
         if name not in self._services.names:
             return callers
@@ -301,11 +310,14 @@ class CallerWatch:
         return [name, *(other for other in callers if service_of(other) in callees)]
 
     def has_check(self, name: str) -> bool:
-        """Return whether a dependent is one of the `callers`. A store's proxy is not."""
+        """Return whether a container belongs to one of the description's `callers`.
+
+        A balancer in front of a store does not.
+        """
         return any(check.name == name for check in self._checks)
 
     def find_problems(self, name: str, since: float) -> list[Problem]:
-        """Run all steps of one container's check outside a trial, and return its problems."""
+        """Run all probes of one caller's container outside a trial, and return its problems."""
         check = next(one for one in self._checks if one.name == name)
         self._visit_pages()
         return (
@@ -317,9 +329,9 @@ class CallerWatch:
     def describe_unchecked(
         self, services: Collection[str], written: Collection[tuple[str, str]] = ()
     ) -> Iterator[str]:
-        """Yield a sentence for each of these services, and each use of a store, without a check.
+        """Yield a sentence for each given service, and each use of a store, that no probe covers.
 
-        The writes through the application check the links that are `written`.
+        The links in `written` are covered by the workload's writes through the application.
         """
         only_running = [check.name for check in self._needed if not check.is_telling]
         description = self._services.description
@@ -332,11 +344,11 @@ class CallerWatch:
         )
 
     def list_new_titles(self) -> list[Gap]:
-        """Return a gap for each page to which a new image has given another title."""
+        """Return a gap for each web page whose title has changed with a service's new image."""
         return [gap for check in self._needed for gap in check.new_titles.values()]
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a sentence for each thing that some trials have not checked."""
+        """Yield a sentence for each thing about the callers that some trials could not verify."""
         yield from (f"{name}, in some trials: {why}" for name, why in self._left_out.items())
         for check in self._needed:
             yield from check.gaps

@@ -65,7 +65,7 @@ class _ForkCounter:
         )
 
     def has_new_refusals(self) -> bool:
-        """Return whether the kernel has refused a fork since the last call."""
+        """Return whether a container's `pids_limit` has refused a fork since the last call."""
         has_grown = False
         for words in map(bytes.split, self._ask()):
             # Another limit means that this is not the container's own cgroup.

@@ -41,13 +41,19 @@ NewDisposal = Callable[..., Disposal]
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
-    """Return the mount points whose files a container no longer has. Raises EngineError."""
+    """Return the mount points whose storage a container has lost since its files were listed.
+
+    Raises EngineError.
+    """
     storages = list_storages(services, now)
     return {point for point, storage in census.storages.items() if storages.get(point) != storage}
 
 
 class Judgement(NamedTuple):
-    """The fate and the ruling of each lost file, and the folders that the image lacks."""
+    """What became of each file that a container has lost in a trial, and whether that is harm.
+
+    `new_folders` are the folders that the container's image lacks.
+    """
 
     fates: dict[str, FileFate]
     rulings: dict[str, Ruling]
@@ -56,7 +62,7 @@ class Judgement(NamedTuple):
 
 @dataclass(kw_only=True, eq=False)
 class FileWatch:
-    """A `DataWatch` of the files of one container.
+    """Compares the files of one container before and after a trial; implements `DataWatch`.
 
     Without `before`, the files could not be listed, and `why_unread` has the reason.
     """
@@ -80,7 +86,7 @@ class FileWatch:
 
     @property
     def experiment(self) -> RestartExperiment:
-        """The restart that shows which files the container needs."""
+        """An experiment that restarts the container, to see which of its files it needs."""
         return RestartExperiment(
             services=self.services,
             name=self.store,
@@ -89,7 +95,10 @@ class FileWatch:
         )
 
     def keep_resting(self) -> None:
-        """List the files again at a disaster, and expect only those that have not changed."""
+        """List a container's files again just before a test destroys its data.
+
+        The restore then only has to bring back the files that have not changed.
+        """
         if self.before is None:
             return
         now = self.take_census()
@@ -99,17 +108,20 @@ class FileWatch:
             self.before, self.why_unread = None, now
 
     def inspect_empty(self) -> int:
-        """Return 0, since only a store is started before its restore."""
+        """Return 0, since a container's files are not inspected before a backup is restored.
+
+        Only a store is started empty before its restore, to count the tables that then lack data.
+        """
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Look at the files again, and return what the container has lost."""
+        """List a container's files again, and return what it has lost since before the trial."""
         return self.compare_by(Disposal)
 
     def compare_by(self, new_disposal: NewDisposal, *, now: Census | None = None) -> OwnDataCheck:
-        """Compare the files by the rules of `new_disposal`.
+        """Compare a container's files with those before a trial, under the given rules for harm.
 
-        `now` is a census of the container's present mounts.
+        `new_disposal` creates those rules. `now` is a listing of the container's present mounts.
         """
         files = FileCheck(why_unread=self.why_unread)
         omissions: tuple[str, ...] = ()
@@ -156,7 +168,7 @@ class FileWatch:
         *,
         now: Census | None = None,
     ) -> Judgement:
-        """Compare the files with those `before`, and judge each one that has changed or gone.
+        """Compare a container's files with those before a trial; decide which losses are harm.
 
         Raises BackendError.
         """
@@ -182,9 +194,10 @@ class FileWatch:
     def _look_until_settled(
         self, look: Callable[[], Disposal], reader: FileReader
     ) -> tuple[Disposal, dict[str, FileFate]]:
-        """Look at the files until no more come back, and return the rules and the fates.
+        """Look at a container's lost files repeatedly, until it recreates no more of them.
 
-        A new container may still be making its files when it begins to answer.
+        Return the rules for harm, and what became of each file. A new container may still be making
+        its files when it begins to answer.
         """
         deadline = LIVE.now() + MAX_REBUILD_S
         while True:
@@ -234,9 +247,10 @@ class FileWatch:
     def _restart(
         self, now: Census, questions: Iterable[Question], after: Aftermath
     ) -> RestartTrace:
-        """Restart the container to answer the questions, and return what that shows.
+        """Restart a container to see which of the files in question it reads and writes.
 
-        One that the trial has left running has not deleted anything at a start, and is left alone.
+        One that the trial has left running cannot have deleted anything at a start, and is left
+        alone.
         """
         if after.started < after.began:
             return RestartTrace()
@@ -251,7 +265,7 @@ class FileWatch:
         return {folder for folder, status in folders.items() if status is None}.union(layer.added)
 
     def _find_named(self, before: FilesBefore, after: Aftermath) -> set[str]:
-        """Return the recent files that a restore lacks, although it has their rows."""
+        """Return the recent files that a restored backup lacks, though database rows name them."""
         if missing := [path for path in before.recent if after.files[path] is None]:
             names = FileNames(missing, [*before.census.files, *before.recent])
             return names.find_in(self.read_rows())

@@ -29,13 +29,16 @@ _OPTIONS = (
 
 
 def find_browser() -> str | None:
-    """Return the program of a browser that takes Chromium's options."""
+    """Return the path of an installed web browser that takes Chromium's options, or None."""
     return next(filter(None, map(shutil.which, _PROGRAMS)), None)
 
 
 @contextmanager
 def open_browser(program: str, proxy: RecordingProxy) -> Iterator[subprocess.Popen[bytes]]:
-    """Show the proxy's start page. After the block, close the browser and delete its profile."""
+    """Open a browser on the recording proxy's start page for the duration of the block.
+
+    Afterwards, close the browser and delete its temporary profile.
+    """
     with temporary_folder("browser") as profile:
         options = [f"--user-data-dir={profile}", f"--proxy-server={proxy.address}", *_OPTIONS]
         with subprocess.Popen(
@@ -55,7 +58,7 @@ def open_browser(program: str, proxy: RecordingProxy) -> Iterator[subprocess.Pop
 
 
 def describe_own_browser(proxy: RecordingProxy) -> list[str]:
-    """Return the lines that tell how to use the proxy in a browser that straybit has not opened."""
+    """Return instructions for pointing the user's own browser at the recording proxy."""
     return [
         f"Open a browser with a new profile, and set its HTTP and HTTPS proxy to {proxy.address}.",
         "It must use that proxy for localhost, too:",

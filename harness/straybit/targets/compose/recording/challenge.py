@@ -28,7 +28,11 @@ _DENIALS = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 
 def challenge(recording: Recording, ports: Mapping[int, Address]) -> Recording:
-    """Return a recording with its `required` values. `ports` lead to the copy that it is of."""
+    """Find which values in recorded HTTP requests are passwords, by replaying them altered.
+
+    Return the recording with those as its `required` values. `ports` lead to the copy on which it
+    was recorded.
+    """
     required: set[str] = set()
     pairs = _list_challenges(recording, ports)
     for exchange, value in itertools.islice(pairs, MAX_CHALLENGES):
@@ -40,7 +44,10 @@ def challenge(recording: Recording, ports: Mapping[int, Address]) -> Recording:
 def _list_challenges(
     recording: Recording, ports: Mapping[int, Address]
 ) -> Iterator[tuple[Exchange, str]]:
-    """Yield each value of the requests that succeed without a session, the changes first."""
+    """Yield each recorded HTTP request that works without a session, with each value it sends.
+
+    The requests that may change data come first.
+    """
     accepted = (one for one in recording.exchanges if one.status < 400 and not one.is_asset)
     by_request = {(one.method, one.target): one for one in accepted}
     if any(is_token(one) for exchange in by_request.values() for one in fields_of(exchange)):
@@ -53,7 +60,7 @@ def _list_challenges(
 
 
 def _is_denied(exchange: Exchange, server: Address, *, wrong: str) -> bool:
-    """Repeat a request with one value changed, and return whether that is denied."""
+    """Repeat a recorded HTTP request with one value altered; return whether access is denied."""
 
     def translate(field: Field) -> str:
         is_document = field.place is not Place.PATH and len(wrong) > 1

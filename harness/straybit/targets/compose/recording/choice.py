@@ -34,14 +34,14 @@ _FLAWS_BY_PROGRESS = (
 
 @dataclass(frozen=True)
 class Attempt:
-    """A candidate for a visit, with its proof or the reason why it has none."""
+    """One try at replaying the requests learned from a recording, with its result or its error."""
 
     candidate: Candidate
     result: Proof | ProofError
 
     @property
     def text(self) -> str:
-        """The content of the visit's file."""
+        """The YAML text of the file in which the learned requests would be saved."""
         return _text_of(self.candidate.visit)
 
 
@@ -52,9 +52,10 @@ def choose(
     path: Path,
     patience_s: float = PATIENCE_S,
 ) -> Attempt:
-    """Return the first attempt that succeeds, or else the one that got furthest.
+    """Replay each candidate set of learned requests, and return the first attempt that works.
 
-    `ports` lead to an application that has not seen the recording. Errors call the visit `path`.
+    If none does, return the one that got furthest. `ports` lead to a copy that has not seen the
+    recorded requests. `path` is the file that errors name.
     """
     failures: list[tuple[Candidate, ProofError]] = []
     hopeful = (one for one in candidates if not any(_fails_like(one, *pair) for pair in failures))
@@ -71,9 +72,10 @@ def choose(
 
 
 def _attempt(candidate: Candidate, server: Address, path: Path, patience_s: float) -> Attempt:
-    """Try to prove a candidate, and adjust it to what the proof shows.
+    """Replay one candidate set of learned requests, and adjust it to what the replay shows.
 
-    The proof tells whether a visit is an edit, and which of its other pages are steady.
+    The replay tells whether its writes edit a single value, and which of its other web pages stay
+    the same.
     """
     visit, (host, port) = candidate.visit, server
     values = {secret.variable: secret.value for secret in candidate.secrets}
@@ -96,7 +98,7 @@ def _text_of(visit: Visit) -> str:
 
 
 def _fails_like(candidate: Candidate, failed: Candidate, error: ProofError) -> bool:
-    """Return whether a candidate has the same requests, up to the one that has failed."""
+    """Return whether a set of learned requests equals a failed one, up to the failed request."""
     if error.stop is None:
         return False
     sections = SECTIONS[: SECTIONS.index(error.stop.section) + 1]

@@ -15,15 +15,16 @@ _SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS", "PROPFIND", "REPORT", "SEAR
 
 
 class RecordingError(UserError):
-    """Raised when a visit cannot be recorded, or nothing can be learned from it."""
+    """Raised when a user's browser visit cannot be recorded, or turned into requests to replay."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Exchange:
-    """A request and its reply. Names of headers are in lower case, and bodies are not compressed.
+    """A recorded HTTP request and its reply.
 
-    `host` is as the client has written it, and `target` is the path with the query.
-    `began` and `answered` count the events of the recording, so they only tell their order.
+    Names of headers are in lower case, and bodies are not compressed. `host` is as the client has
+    written it, and `target` is the path with the query. `began` and `answered` count the events of
+    the recording, so they only tell their order.
     """
 
     method: str
@@ -40,41 +41,41 @@ class Exchange:
 
     @property
     def path(self) -> str:
-        """The target without its query."""
+        """The URL path of a recorded HTTP request, without its query."""
         return self.target.partition("?")[0]
 
     @property
     def may_change_data(self) -> bool:
-        """Whether the request's method is not safe, in the sense of RFC 9110."""
+        """Whether an HTTP request's method may change data: RFC 9110 does not call it safe."""
         return self.method not in _SAFE_METHODS
 
     @property
     def is_script(self) -> bool:
-        """Whether the reply is JavaScript that the browser has loaded."""
+        """Whether a recorded HTTP reply is JavaScript that the browser has loaded."""
         is_typed = "javascript" in self.reply_header("content-type")
         return is_typed and not self.may_change_data
 
     @property
     def is_asset(self) -> bool:
-        """Whether the reply is a script, a style, an image or a font."""
+        """Whether a recorded HTTP reply is a script, a style sheet, an image or a font."""
         return self.is_script or bool(_ASSET_TYPE.search(self.reply_header("content-type")))
 
     @cached_property
     def text(self) -> str:
-        """The body of the reply."""
+        """The body of a recorded HTTP reply, decoded as text."""
         return self.reply.decode(errors="replace")
 
     def reply_header(self, name: str) -> str:
-        """Return the first value of a header of the reply, or an empty string."""
+        """Return the first value of a header of a recorded HTTP reply, or an empty string."""
         return next((value for key, value in self.reply_headers if key == name), "")
 
     def precedes(self, other: Exchange) -> bool:
-        """Return whether this reply had begun when the `other` request was sent."""
+        """Return whether a recorded HTTP reply had begun when the `other` request was sent."""
         return self.answered < other.began
 
 
 class Obstacle(Enum):
-    """Why the proxy has refused a request."""
+    """Why the proxy that records a browser's requests has refused one of them."""
 
     OTHER_ADDRESS = "it is not an address of the application"
     WEBSOCKET = "straybit cannot record a WebSocket"
@@ -84,19 +85,19 @@ class Obstacle(Enum):
 
 @dataclass(frozen=True)
 class Refusal:
-    """A request that the user has caused, and that has gone nowhere."""
+    """An HTTP request of the user's browser or script that the recording proxy has refused."""
 
     host: str
     obstacle: Obstacle
 
     def describe(self) -> str:
-        """Return a sentence on the refused request, and the reason."""
+        """Return a message that says which request the recording proxy has refused, and why."""
         return f"Refused a request to {self.host}: {self.obstacle.value}."
 
 
 @dataclass(frozen=True)
 class Recording:
-    """The `exchanges` of a recorded visit in the order of their requests, and its `refusals`.
+    """The HTTP requests and replies of a user's recorded visit, in order, and the refused ones.
 
     The application denies access if one of the `required` values is wrong.
     """

@@ -32,22 +32,24 @@ _ADDRESS = re.compile(
 
 @dataclass(frozen=True)
 class WayBack:
-    """Replaces the host and port of each address with those of a side door.
+    """Rewrites the URLs in a copy's replies, so that they lead to the copy and not the original.
 
-    `doors` has one for some ports of the original. Any other address gets the `default`.
+    `doors` has the copy's local address for some ports of the original. Any other URL gets the
+    `default` address.
     """
 
     doors: Mapping[int, str]
     default: str
 
     def turn(self, text: str) -> str:
-        """Return a text in which no address leads anywhere but to a door."""
+        """Return a text in which every URL has been rewritten to lead to the copy."""
         return _ADDRESS.sub(self._replace, text)
 
     async def turn_lines(self, chunks: AsyncIterable[bytes]) -> AsyncIterator[bytes]:
-        """Yield a body line by line, since a chunk may end inside an address.
+        """Yield an HTTP body with its URLs rewritten to lead to the copy.
 
-        Raises ConnectionAbortedError for a line of over `MAX_LINE_BYTES`.
+        This works line by line, since a chunk may end inside a URL. Raises ConnectionAbortedError
+        for a line of over `MAX_LINE_BYTES`.
         """
         line = bytearray()
         async for chunk in chunks:

@@ -13,9 +13,9 @@ from straybit.targets.compose.description.links import Model, owner_of
 
 
 def first_ports(model: Model) -> dict[tuple[str, int], int]:
-    """Return the port of localhost for each service and its own port.
+    """Return the localhost port at which each service's container port is published.
 
-    A port that the engine chooses anew at each start is of no use to a visit.
+    A port that Docker chooses anew at each start is of no use to a recorded visit.
     """
     ports: dict[tuple[str, int], int] = {}
     for forward in list_forwards(model, {}):
@@ -24,27 +24,33 @@ def first_ports(model: Model) -> dict[tuple[str, int], int]:
 
 
 def list_pages(services: ComposeServices) -> dict[tuple[str, int], int]:
-    """Return the `first_ports` of the running services, except for those of databases."""
+    """Return the localhost ports of the running services that may serve web pages.
+
+    Those are all but databases.
+    """
     ports = first_ports(services.application.model).items()
     running = ((place, port) for place, port in ports if place[0] in services.names)
     return {place: port for place, port in running if _may_serve_pages(services, place[0])}
 
 
 def _may_serve_pages(services: ComposeServices, name: str) -> bool:
-    """Return whether a container is anything but a database."""
+    """Return whether a container may serve web pages, which all but known databases may."""
     store = guess_store(services.details[name])
     return not (store and store.kind)
 
 
 def lead_to_copy(services: ComposeServices) -> dict[int, Address]:
-    """Return the copy's address for each port of localhost."""
+    """Return the copy's address for each localhost port that the original publishes."""
     forwards = list_forwards(services.application.model, {})
     running = (one for one in forwards if one.service in services.names)
     return {one.port: services.routes.lasting(one.service, one.service_port) for one in running}
 
 
 def point_at_localhost(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield the variables of the copy's addresses, whose usual values would bypass the proxy."""
+    """Yield the variables such as STRAYBIT_WEB_8000 with values that use the recording proxy.
+
+    Their usual values lead straight to the copy, and would bypass it.
+    """
     ports = first_ports(model)
     for variable, (service, port) in address_variables(model).items():
         yield variable, f"localhost:{ports.get((owner_of(model, service), port), port)}"

@@ -63,11 +63,11 @@ _NO_BROWSER = """<h1>This address is for scripts</h1>
 
 
 class RecordingProxy:
-    """An HTTP proxy that records its exchanges, and serves in its own thread until `close`.
+    """An HTTP proxy that records a browser's requests, and sends them to a copy of the application.
 
-    `ports` has the copy's address for each port of the original.
-    `names` are the host names of the original, besides those of the loopback.
-    `welcome` is the HTML of its own page. `notify` gets each different refusal, as it happens.
+    It serves in its own thread until `close`. `ports` has the copy's address for each port of the
+    original, and `names` are the original's host names besides those of the loopback. `welcome` is
+    the HTML of its own page. `notify` is called for each different request that it refuses.
     """
 
     def __init__(
@@ -99,25 +99,28 @@ class RecordingProxy:
 
     @property
     def address(self) -> str:
-        """The proxy's own host and port."""
+        """The host and port at which the recording proxy listens."""
         return f"{HOST}:{self.port}"
 
     @property
     def start_page(self) -> str:
-        """The address of a page that tells whether a browser uses the proxy for localhost."""
+        """The URL of a page that tells whether a browser uses the recording proxy for localhost."""
         return f"http://localhost:{self.port}/"
 
     def stand_in(self, listener: socket.socket) -> None:
-        """Serve a socket that is bound to one of the `ports`, and close it in the end."""
+        """Record the requests on a socket that listens in place of one of the original's ports.
+
+        The proxy closes the socket in the end.
+        """
         port = listener.getsockname()[1]
         self._call(self._serve(listener, partial(self._handle_as_port, port)))
 
     def open_side_door(self, port: int) -> str:
-        """Return an address that leads any client to one of the `ports`, without a proxy.
+        """Return a local address at which a client without proxy settings reaches a copy's port.
 
-        Such a client could follow the application to its own address, which is the original.
-        So each address in a reply is turned back to a door. A browser is refused, since the script
-        of a page can put an address together.
+        Such a client could follow a link to the application's own address, which is the original.
+        So each URL in a reply is rewritten to lead to the copy. A browser is refused, since the
+        script of a page can put a URL together.
         """
         listener = reserve_port(HOST, 0)
         address = self._side_doors[port] = f"{HOST}:{listener.getsockname()[1]}"
@@ -125,7 +128,7 @@ class RecordingProxy:
         return address
 
     def recording(self) -> Recording:
-        """Return the exchanges and refusals so far.
+        """Return the HTTP requests and replies recorded so far, and the refused requests.
 
         After `close`, they include the replies that never end.
         """
@@ -133,7 +136,7 @@ class RecordingProxy:
         return Recording(exchanges, tuple(self._refusals))
 
     def close(self) -> None:
-        """End all connections, and release the sockets."""
+        """Stop the recording proxy: end all its connections, and release its sockets."""
         self._call(self._shut_down())
         self._loop.call_soon_threadsafe(self._loop.stop)
         self._thread.join()
@@ -190,7 +193,7 @@ class RecordingProxy:
         return port in self.ports and (name in self._names or name.endswith(".localhost"))
 
     def _refuse_tunnel(self, host: str) -> web.Response:
-        """Refuse a CONNECT request, and note that only if it is for the application.
+        """Refuse a browser's CONNECT request; tell the user only if it is for the application.
 
         A browser asks for tunnels to its maker all the time.
         """
@@ -308,7 +311,7 @@ async def _pass_on(
     response: web.StreamResponse,
     content: bytearray,
 ) -> None:
-    """Send each part of a reply as it arrives, since a stream of events never ends."""
+    """Forward an HTTP reply chunk by chunk as it arrives, since a stream of events never ends."""
     try:
         await response.prepare(request)
         async for chunk in chunks:

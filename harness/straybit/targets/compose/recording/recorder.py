@@ -44,12 +44,10 @@ _WELCOME = """<h1>straybit is recording</h1>
 
 @dataclass(frozen=True, kw_only=True)
 class Recorder:
-    """Records a visit on one copy of an `application`, and proves it on another.
+    """Records a user's HTTP requests on one copy of an application, and tests a replay on another.
 
-    Methods raise BackendError and TargetError.
-
-    `word` is what the user is asked to save.
-    `names` are the application's host names, besides localhost.
+    `word` is what the user is asked to save. `names` are the application's host names, besides
+    localhost. Methods raise BackendError and TargetError.
     """
 
     application: Application
@@ -60,10 +58,10 @@ class Recorder:
     say: Say
 
     def record(self, visit: Callable[[RecordingProxy], None]) -> Recording:
-        """Start a copy, and return the recording of `visit` on it.
+        """Start a copy, and record the HTTP requests that the function `visit` makes to it.
 
-        The addresses to use are the original's, so only the proxy's own page names them.
-        From a terminal, a click on one would open the original in the user's usual browser.
+        The URLs to use are the original's, so only the recording proxy's own page names them. From
+        a terminal, a click on one would open the original in the user's usual browser.
         """
         if not self.description.copy:
             raise RecordingError("A visit needs a copy. Remove `copy: false` from the description.")
@@ -92,7 +90,7 @@ class Recorder:
             return challenge(proxy.recording(), proxy.ports)
 
     def run(self, command: Sequence[str], proxy: RecordingProxy) -> None:
-        """Run a command as the visit of `record`. Raises RecordingError if it fails."""
+        """Run the user's script through the recording proxy. Raises RecordingError if it fails."""
         published = read_ports(self.application).published
         inner_ports = (place.port for place in published.values())
         with self.copies.guard(self.application).active():
@@ -110,7 +108,7 @@ class Recorder:
             )
 
     def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
-        """Try the candidates on a new copy, and return the attempt that `choose` picks."""
+        """Replay the candidate sets of learned requests on a new copy; return the best attempt."""
         with self._start_copy(lambda _: None) as services:
             return choose(candidates, lead_to_copy(services), path=path)
 

@@ -15,7 +15,7 @@ from straybit.targets.compose.session import Say
 
 @contextmanager
 def showing_addresses(services: ComposeServices, say: Say) -> Iterator[None]:
-    """Print an address for each port of a copy that may serve pages. It works during the block.
+    """Print a local URL for each port of a copy that may serve web pages, valid during the block.
 
     A database gets none. Kafka, for one, sends its clients on to its configured address.
     """

@@ -55,10 +55,11 @@ LISTEN_S = 3.0
 
 
 class ComposeHost(TargetHost):
-    """The `Backend` and the `Machines` of an application. A fault hits all replicas of a service.
+    """Gives trials access to a compose application: its links, its exits, and faults of its nodes.
 
-    `stores` and `s3_endpoints` are those of x-straybit, and the caller closes them.
-    For `untested`, see `TargetHost`.
+    It implements `Backend` and `Machines`. A fault on a service hits all its containers. `stores`
+    and `s3_endpoints` come from the description, and the caller closes them. For `untested`, see
+    `TargetHost`.
     """
 
     name = "docker"
@@ -111,34 +112,34 @@ class ComposeHost(TargetHost):
 
     @property
     def application_name(self) -> str:
-        """The name of the user's compose project. A copy has another."""
+        """The name of the user's own compose project, even if the tests run on a copy."""
         copy = self.services.copy
         return (copy.original if copy else self.services.application).project
 
     @property
     def node_names(self) -> NodeNames:
-        """The nodes under test, and the test itself."""
+        """The names that faults can use: all nodes, their groups, and the test as a client."""
         return NodeNames(
             [*map(self.node_of, self.services.names), TEST], self.services.description.groups
         )
 
     def node_of(self, container: str) -> str:
-        """Return the node name of a container, which does not also mean its replicas."""
+        """Return the node name that stands for one container alone, not for its whole service."""
         return node_of(container, list(self.services))
 
     def begin_test(self, test: PresentTest) -> None:
-        """Note which test uses the application from now on."""
+        """Record which pytest test uses the application from now on."""
         self.test = test
 
     def new_events(self) -> list[TrafficEvent]:
-        """Return the recorded traffic since the last call."""
+        """Return the network traffic that the proxies have recorded since the last call."""
         events = self.proxy.traffic(self._next_event).passages
         if events:
             self._next_event = events[-1].seq + 1
         return events
 
     def recognise(self) -> None:
-        """End the baseline: detect each link's protocol, and stop recording."""
+        """End the baseline runs: detect each link's protocol, and stop recording traffic."""
         self.learn_links()
         self.proxy.reset()
         self.logs.end_baseline()
@@ -156,7 +157,7 @@ class ComposeHost(TargetHost):
             self.upload_links.add(link_name(service_of(caller), callee))
 
     def learn_visited_links(self) -> None:
-        """Find the `visited_links`, while the traffic to the stores is being recorded."""
+        """Find the links to stores that a recorded browser visit uses, by replaying it."""
 
         def visit() -> None:
             for client in self.visits.values():
@@ -167,7 +168,7 @@ class ComposeHost(TargetHost):
             self.visited_links = find_reached_links(visit, self.proxy)
 
     def count_s3_servers(self) -> None:
-        """Tell the S3 endpoints how many servers their requests may have reached so far."""
+        """Count the servers behind each S3 endpoint, going by the links that were used so far."""
         self.s3_endpoints.count_servers(self.calls(), map(service_of, self.services.names))
 
     def try_uploads(self) -> list[Problem]:
@@ -179,7 +180,7 @@ class ComposeHost(TargetHost):
         return [link_ends(link) for link in self.links.survey().used()]
 
     def tested_nodes(self) -> tuple[str, ...]:
-        """Return the nodes without a blank in their description."""
+        """Return the nodes that can be tested, since their description has no blank left."""
         names = (name for name in self.services.names if service_of(name) not in self.untested)
         return tuple(map(self.node_of, names))
 
@@ -191,7 +192,10 @@ class ComposeHost(TargetHost):
         return [one for one in names if service_of(one) in described or services.known_store(one)]
 
     def driver_probe(self, name: str) -> Callable[[], str] | None:
-        """Return the function that asks a container's driver what is wrong, if it has one."""
+        """Return a function with which a store's driver tells why a container is unhealthy.
+
+        Return None if the container has no driver.
+        """
         stores = (store for store in self.driven if name in store.containers)
         return next((partial(store.why_unhealthy, name) for store in stores), None)
 
@@ -219,16 +223,16 @@ class ComposeHost(TargetHost):
         return unsaved
 
     def save_points(self) -> dict[str, str]:
-        """Return the mount point to which each store's node says it will save when it stops."""
+        """Return the mount point in which each store node says it will save its data on a stop."""
         return {name: point for one in self.driven for name, point in one.save_points().items()}
 
     def used_links(self) -> Mapping[str, str]:
-        """Return the wire of each link that has carried connections or datagrams so far."""
+        """Return the protocol of each link that has carried connections or datagrams so far."""
         survey = self.links.survey()
         return {link: survey.wire(link) for link in survey.used()}
 
     def came(self, link: str) -> str:
-        """Return the kinds of messages seen on a link, or an empty string."""
+        """Describe the kinds of messages seen on a link, or return an empty string."""
         return self.links.survey().describe_messages(link)
 
     def untouched(
@@ -239,16 +243,16 @@ class ComposeHost(TargetHost):
         direction: Direction = Direction.UP,
         attributes: Mapping[str, Any] | None = None,
     ) -> str:
-        """Return a sentence on the traffic so far that a toxic on `link` cannot reach, or "".
+        """Describe the traffic on a link that a type of proxy fault cannot affect, or return "".
 
-        With `attributes`, it also considers a toxic that is aimed at only one of TCP and UDP.
+        With `attributes`, it also considers a fault that is aimed at only one of TCP and UDP.
         """
         return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
-        """Return the server that a service or a node belongs to.
+        """Return the name under which a service or a node counts as one server.
 
-        In a cluster, each replica is a server of its own.
+        In a cluster, each container is a server of its own. Otherwise, a whole service is one.
         """
         container = container_of(without_port(service))
         return container if self.services.description.describes_cluster else service_of(container)
@@ -260,7 +264,7 @@ class ComposeHost(TargetHost):
         return tuple(self._exits)
 
     def away(self) -> tuple[str, ...]:
-        """Return a line for each container that is down on purpose."""
+        """Return a message for each container that a test has stopped or paused on purpose."""
         if any(map(self.services.ended, self.services.names)):
             with suppress(EngineError):  # `exits` reports an engine that is gone
                 self.services.replacements.catch_up()
@@ -271,15 +275,15 @@ class ComposeHost(TargetHost):
         )
 
     def doubts(self) -> tuple[str, ...]:
-        """Return a line for each fault still in effect: toxics, and containers that are down.
+        """Return a message for each fault still in effect: in the proxy, or on a container.
 
-        Toxics that only record traffic are ignored.
+        The proxy's toxics that only record traffic are ignored.
         """
         doubts = [line for line in self.proxy.doubts() if " toxic observe-" not in line]
         return (*doubts, *self.away())
 
     def watch_host(self) -> HostWatch:
-        """Return a watch that notices when this machine or the proxy stalls."""
+        """Return a monitor that notices when this machine or straybit's proxy stalls."""
         return HostWatch(STALL_S, proxy=self.proxy, has_company=self.test.has_company)
 
     def names(self) -> list[str]:
@@ -292,7 +296,10 @@ class ComposeHost(TargetHost):
         self.services.stop_together(self.containers_of(name), is_patient=True)
 
     def start(self, name: str, *, wait: bool = False) -> None:
-        """Start the containers of a service or a node. With `wait`, use `restart` for that."""
+        """Start the containers of a service or a node.
+
+        With `wait`, restart them instead, which waits until they are healthy.
+        """
         if wait:
             self.restart(name)
             return
@@ -322,17 +329,23 @@ class ComposeHost(TargetHost):
             self.services.restarts.restart(self.containers_of(name))
 
     def instance_of(self, name: str) -> str:
-        """Return a text that changes when a new container of a service or a node has started."""
+        """Return an id for a service's or node's containers, which changes when one is replaced."""
         return " ".join(map(self.services.replacements.started_id, self.containers_of(name)))
 
     def cut(
         self, pairs: Collection[tuple[str, str]], *, rate: float = 1.0
     ) -> AbstractContextManager[Callable[[], int]]:
-        """Drop packets from the first to the second service of each pair; see `cut_packets`."""
+        """Drop packets from the first to the second service of each pair, during a `with` block.
+
+        See `cut_packets`.
+        """
         return cut_packets(self.require_attachment().sidecars, pairs, rate=rate)
 
     def require_attachment(self) -> Attachment:
-        """Return the proxies that can drop packets. Raises FlipIdError."""
+        """Return straybit's attached proxies, which a fault needs in order to drop packets.
+
+        Raises FlipIdError if attaching was not possible.
+        """
         proxies = self.services.proxies
         if not isinstance(proxies, Attachment):
             raise FlipIdError(

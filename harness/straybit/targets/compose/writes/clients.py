@@ -20,7 +20,7 @@ Written = Mapping[str, str]
 
 
 class RequestError(BackendError):
-    """Raised when a request of a visit has failed."""
+    """Raised when an HTTP request fails during the replay of a recorded browser visit."""
 
     def __init__(self, message: str, stop: Stop) -> None:
         super().__init__(message)
@@ -28,11 +28,11 @@ class RequestError(BackendError):
 
 
 class RequestTimeoutError(RequestError, TimeoutError):
-    """Raised when a request of a visit got no reply in time."""
+    """Raised when an HTTP request gets no reply in time during the replay of a recorded visit."""
 
 
 class ApplicationClient(ABC):
-    """Writes ids through an application, and reads them back.
+    """Stores unique ids through an application's own interface, and reads them back.
 
     It is thread-safe. Its methods raise BackendError, or TimeoutError if they got no answer.
     """
@@ -50,54 +50,57 @@ class ApplicationClient(ABC):
     @property
     @abstractmethod
     def asks_for_one(self) -> bool:
-        """Whether a read depends on the id. Otherwise, it shows all."""
+        """Whether reading from the application fetches one given id, and not a list of all."""
 
     @property
     @abstractmethod
     def read_name(self) -> str:
-        """The name of the read in messages."""
+        """How error messages name the command or request that reads the data back."""
 
     @abstractmethod
     def write(self, id: str) -> Written:
-        """Store an id. If this returns, the application has acknowledged the write."""
+        """Store an id through the application. If this returns, the write was acknowledged."""
 
     @abstractmethod
     def read(self, id: str, written: Written) -> str:
         """Read from the application, and return the text in which a stored id must appear."""
 
     def log_in(self) -> None:  # noqa: B027 - commands have no session
-        """Begin a new session."""
+        """Log in to the application again, to begin a new session."""
 
     def is_answer(self, error: BackendError) -> bool:
-        """Return whether the error of a read may be how the application says that it has no id."""
+        """Return whether a read's error may be how the application says that an id is unknown."""
         return True
 
     def quote_outputs(self) -> Iterator[str]:
-        """Yield some lines on the last answers, for a message about a mistake."""
+        """Yield lines that quote the application's last replies, for an error message."""
         yield from ()
 
 
 class Replaying(Protocol):
-    """A `Replayer`, in this process or in the visitor."""
+    """The interface for replaying a recorded browser visit, in this process or in the visitor."""
 
     def log_in(self) -> None:
-        """Begin a new session."""
+        """Log in to the application again, by replaying the recorded `login` requests."""
 
     def write(self, id: str) -> dict[str, str]:
-        """Store an id."""
+        """Store a unique id in the application, by replaying the recorded `write` requests."""
 
     def write_logged_out(self, id: str) -> dict[str, str]:
-        """Try to store an id without a session."""
+        """Replay the recorded `write` requests without being logged in, to try to store an id."""
 
     def read(self, id: str, written: Written) -> str:
-        """Send the requests of `read` for an id, and return the last reply."""
+        """Read a stored id back by replaying recorded `read` requests; return the last reply."""
 
     def open_pages(self) -> list[int]:
         """Send the requests of `pages`, and return those whose old text writes have displaced."""
 
 
 class VisitClient(ApplicationClient):
-    """Follows the visit of a file. Its errors name the line of their request."""
+    """A client that uses an application by replaying a recorded browser visit from a file.
+
+    Its errors name the line of the failed request in that file.
+    """
 
     may_lose_login = False
     advice = "The last reply of `read` must show {{ID}} once `write` has stored it."
@@ -135,7 +138,7 @@ class VisitClient(ApplicationClient):
             return self._replayer.write(id)
 
     def write_logged_out(self, id: str) -> Written:
-        """Try to store an id as if the server had ended the session."""
+        """Try to store an id in the application as if the server had ended the login session."""
         with self._naming_lines():
             return self._replayer.write_logged_out(id)
 
@@ -149,7 +152,7 @@ class VisitClient(ApplicationClient):
         return isinstance(error, RequestError) and not error.stop.is_unreached
 
     def open_pages(self) -> None:
-        """Check the `pages` of the visit."""
+        """Request the web pages of a recorded browser visit, and check their replies."""
         with self._naming_lines():
             self._displaced.update(self._replayer.open_pages())
 

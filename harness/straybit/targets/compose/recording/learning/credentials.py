@@ -29,7 +29,10 @@ BY_HAND = "Write `write` and `read` as commands instead."
 
 @dataclass(frozen=True)
 class Secret:
-    """A value that a visit gets from the user's `variable`. `origin` says where it was sent."""
+    """A password or token in recorded requests, which a replay gets from an environment variable.
+
+    `origin` says where it was sent.
+    """
 
     variable: str
     value: str = field(repr=False)
@@ -37,7 +40,10 @@ class Secret:
 
 
 class Variables:
-    """Names the secrets of one visit. It reuses a variable of the user that has the same value."""
+    """Chooses the environment variables that stand for the secrets in recorded HTTP requests.
+
+    It reuses a variable of the user that has the same value.
+    """
 
     def __init__(self, available: Mapping[str, str]) -> None:
         self._available = available
@@ -45,7 +51,7 @@ class Variables:
         """The secrets of the visit, by their values."""
 
     def name(self, value: str, kind: str, origin: str) -> str:
-        """Return the name of the variable for a secret of a kind, such as `PASSWORD`."""
+        """Return the environment variable for a secret of some kind, such as `PASSWORD`."""
         if value not in self.secrets:
             self.secrets[value] = Secret(self._choose_name(value, kind), value, origin)
         return self.secrets[value].variable
@@ -59,13 +65,13 @@ class Variables:
 
 
 def unused_name(name: str, taken: set[str]) -> str:
-    """Return a name, with a number if it is taken."""
+    """Return `name`, with a numeric suffix if that is needed to keep it out of `taken`."""
     numbered = (f"{name}_{number}" for number in range(2, len(taken) + 3))
     return next(one for one in (name, *numbered) if one not in taken)
 
 
 def basic_login(exchange: Exchange) -> str:
-    """Return the `USER:PASSWORD` of a request's header, or an empty string."""
+    """Return the `USER:PASSWORD` in a request's HTTP Basic authorization, or an empty string."""
     scheme, _, value = exchange.headers.get("authorization", "").partition(" ")
     with suppress(ValueError):
         if scheme.lower() == "basic":
@@ -74,7 +80,7 @@ def basic_login(exchange: Exchange) -> str:
 
 
 def is_token(one: Field) -> bool:
-    """Return whether a field's value seems to be a token, which proves who sends the request."""
+    """Return whether a value in an HTTP request seems to be a token that authenticates it."""
     if one.place in (Place.PATH, Place.FILE, Place.FILE_NAME) or one.value in SWITCHES:
         return False
     if one.name == "authorization" or (is_secret_name(one.name) and not one.value.isspace()):
@@ -87,12 +93,12 @@ def is_token(one: Field) -> bool:
 
 
 def is_user(one: Field) -> bool:
-    """Return whether a field is named like that for the name of a user."""
+    """Return whether a field of an HTTP request is named like one that holds a user name."""
     return one.place is not Place.PATH and bool(_USER_NAME.search(one.name))
 
 
 def find_second_factor(exchange: Exchange) -> Field | None:
-    """Return the field in which a request has a code or a signature for one login."""
+    """Return the field of an HTTP request that has a one-time code or a passkey's signature."""
     for one in fields_of(exchange) if exchange.may_change_data else ():
         is_code = bool(re.fullmatch(r"\d{3,4} ?\d{3,4}", one.value))
         is_named = _SECOND_FACTOR.search(f"{one.name} {exchange.path}")
@@ -102,7 +108,10 @@ def find_second_factor(exchange: Exchange) -> Field | None:
 
 
 def is_signature(exchange: Exchange, one: Field) -> bool:
-    """Return whether a value that no reply has is the signature of its request."""
+    """Return whether a value in an HTTP request looks like a signature of that request.
+
+    Call this for a value that no earlier reply has.
+    """
     header = exchange.headers.get("authorization", "") if one.name == "authorization" else ""
     is_named = one.place is not Place.PATH and _SIGNATURE_NAME.search(one.name)
     is_digest = len(one.value) >= 20 and " " not in one.value

@@ -17,10 +17,11 @@ _HEADINGS = (r"<h1\b[^<>]*>([^<>]{4,80})</h1>", r"<title>([^<>]{4,80})</title>")
 
 
 def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable[str]) -> Expect:
-    """Return what a reply must have to be like the recorded one.
+    """Return what a replayed request's reply must have to count as a success like the recorded one.
 
-    `new_words` differ in each write, and `sent` has those of this request by their names.
-    The status says little: a refused form may get 200, and a lost session a redirection.
+    `new_words` are the texts that differ in each replay, and `sent` has those of this request by
+    their names. The status says little: a refused form may get 200, and a lost session a
+    redirection.
     """
     if exchange.status // 100 == 3 and (location := exchange.reply_header("location")):
         return Expect(status=exchange.status, to=_generalize(urlsplit(location).path, new_words))
@@ -37,9 +38,10 @@ def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable
 
 
 def _generalize(path: str, new_words: Iterable[str]) -> str:
-    """Return a pattern for a path, with `*` for each segment that has a digit or a new word.
+    """Turn a URL path into a pattern, with `*` for each segment that may differ in a replay.
 
-    An address may have a word in another case, and with other characters for its spaces.
+    Those have a digit, or one of the `new_words`. A URL may have such a word in another case, and
+    with other characters for its spaces.
     """
     letters = list(filter(None, map(_letters_of, new_words)))
     segments = []
@@ -54,7 +56,10 @@ def _letters_of(text: str) -> str:
 
 
 def expect_page(exchange: Exchange, passwords: Iterable[str]) -> Expect:
-    """Return what a page must still show after a fault: its heading, or the start of a text."""
+    """Return what a recorded web page must still show after a fault, such as its heading.
+
+    For plain text, that is the start of the text.
+    """
     is_text = exchange.reply_header("content-type").startswith("text/plain")
     for pattern in (r"\A\s*(.{4,40})",) if is_text else _HEADINGS:
         if found := re.search(pattern, exchange.text):

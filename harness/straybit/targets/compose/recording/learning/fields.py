@@ -34,7 +34,7 @@ CONTEXT_HEADERS = frozenset({"accept", "origin", "referer"})
 
 
 class Place(Enum):
-    """Where a request has a value."""
+    """The part of an HTTP request that contains a value, such as its query or its body."""
 
     PATH = auto()
     QUERY = auto()
@@ -47,10 +47,10 @@ class Place(Enum):
 
 @dataclass(frozen=True)
 class Field:
-    """One value of a request, without any escaping.
+    """One value in an HTTP request, without any escaping.
 
-    The `name` of a segment is the path before it, and that of a whole body is empty.
-    A file that is not text has its `data`, and no `value`.
+    For a segment of the URL path, `name` is the path before it. For a whole body, it is empty. A
+    file that is not text has its `data`, and no `value`.
     """
 
     place: Place
@@ -60,7 +60,7 @@ class Field:
 
     @property
     def last_word(self) -> str:
-        """The last word of the field's name in lower case, such as `title` of `issue[title]`."""
+        """The last word of a form field's name in lower case, such as `title` of `issue[title]`."""
         words = re.findall(r"[A-Z]?[a-z]+|[A-Z]+", self.name)
         return words[-1].lower() if words else ""
 
@@ -70,14 +70,14 @@ Translate = Callable[[Field], str]
 
 
 def fields_of(exchange: Exchange) -> list[Field]:
-    """Return the values that a request has sent."""
+    """Return the values in a recorded HTTP request's URL, headers, body and cookies."""
     fields: list[Field] = []
     rewrite(exchange, partial(_note, fields))
     return [*fields, *cookies_of(exchange)]
 
 
 def json_fields(text: str) -> list[Field]:
-    """Return the values of a text, if that is a list or an object of JSON."""
+    """Return the values in a text that is a JSON array or object; none for any other text."""
     fields: list[Field] = []
     _rewrite_json(_parse_json(text), "", partial(_note, fields))
     return fields
@@ -97,9 +97,9 @@ def cookies_of(exchange: Exchange) -> Iterator[Field]:
 
 
 def rewrite(exchange: Exchange, translate: Translate, *, target: str = "") -> Request:
-    """Turn a recorded request into one of a visit, with templates and without cookies.
+    """Turn a recorded HTTP request into a template for replaying it, without its cookies.
 
-    `target` is a template for its whole path and query.
+    `translate` returns the template for each value. `target` is one for the whole path and query.
     """
     body, content_type = _rewrite_body(exchange, translate)
     headers = dict(_rewrite_headers(exchange, translate))
@@ -152,7 +152,10 @@ def _rewrite_headers(exchange: Exchange, translate: Translate) -> Iterator[tuple
 
 
 def _rewrite_body(exchange: Exchange, translate: Translate) -> tuple[dict[str, Any], str]:
-    """Return the visit's keys for a request's body, and its type unless those keys imply it."""
+    """Turn a recorded HTTP request's body into template keys such as `json` or `form`.
+
+    Also return its content type, unless those keys imply it.
+    """
     content_type, body = exchange.headers.get("content-type", ""), exchange.body
     if not body:
         return {}, ""
@@ -231,5 +234,5 @@ def _by_name(pairs: Iterable[tuple[str, T]]) -> dict[str, T | tuple[T, ...]]:
 
 
 def placeholder(name: str = ID) -> str:
-    """Return the template that stands for a value of the visit."""
+    """Return the placeholder, such as `{{ID}}`, for a named value in a request's template."""
     return f"{{{{{name}}}}}"

@@ -38,11 +38,11 @@ _STYLES = (
 
 @dataclass(frozen=True, kw_only=True)
 class Candidate:
-    """A visit that has yet to prove itself, with the `secrets` for its variables.
+    """One way to turn a recording into HTTP requests to replay, which has not been tried yet.
 
-    `stores_id_in` names the field that gets the id.
-    It `ignores_upload` if it sends a file, but reads something else back.
-    It `may_edit` something that exists if its read is the same for every write.
+    `secrets` has the values of its variables, and `stores_id_in` names the field that gets the
+    workload's id. It `ignores_upload` if it sends a file, but reads something else back. It
+    `may_edit` something that exists if its read is the same for every write.
     """
 
     visit: Visit
@@ -56,9 +56,10 @@ class Candidate:
 def learn(
     recording: Recording, *, suggested: str = "", variables: Mapping[str, str] = {}
 ) -> Iterator[Candidate]:
-    """Yield the candidates for a recording's visit, or raise RecordingError if there is none.
+    """Yield the ways to turn a recording into HTTP requests to replay, the likeliest first.
 
-    `suggested` is a word that the user was asked to save. `variables` are the user's own.
+    `suggested` is a word that the user was asked to save. `variables` are the user's own
+    environment variables. Raises RecordingError if there is no way.
     """
     marks = find_marks(recording.exchanges, NamedPasswords(recording.exchanges), suggested)
     saved = Saved(marks[0].write, marks[0].word.text if marks[0].word else "") if marks else None
@@ -107,7 +108,10 @@ def _learn_from(
 
 
 def _choose_reads(story: Story) -> list[Exchange]:
-    """Return the last reply to each different request that shows the mark."""
+    """Return the recorded requests whose replies show the text that the user has saved.
+
+    Of identical requests, only the last counts.
+    """
     shown_by = [one for one in story.mark.shown_by if one.port == story.mark.write.port]
     safe = [one for one in shown_by if not one.may_change_data]
     by_request = {(one.method, one.target, one.body): one for one in safe or shown_by}
@@ -115,7 +119,7 @@ def _choose_reads(story: Story) -> list[Exchange]:
 
 
 def _rank(story: Story, read: Exchange, visit: Visit) -> tuple[int, ...]:
-    """Return a sort key for a candidate's read, which puts the best first.
+    """Return a sort key that puts first the best recorded request for reading a write back.
 
     The best comes after all steps of the write, asks for one id, and costs little.
     """
@@ -179,7 +183,7 @@ def _refuse_large_bodies(outline: Outline, passwords: Passwords) -> None:
 
 
 def _explain_lack(recording: Recording, passwords: Passwords) -> str:
-    """Say why a recording has nothing that was sent and came back."""
+    """Explain to the user why a recording has no text that was saved and then shown again."""
     sent = [one for one in recording.exchanges if one.may_change_data]
     changes = [one for one in sent if one not in passwords.logins[:1]]
     accepted = [passwords.describe(one) for one in changes if one.status < 400]

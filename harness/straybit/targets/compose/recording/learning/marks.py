@@ -28,14 +28,17 @@ _TYPED = _NAMING | {
 
 @dataclass(frozen=True)
 class Word:
-    """A text of the recording. If it `is_new`, it means the same wherever it occurs."""
+    """A text that occurs in recorded HTTP requests, and that a replay may replace.
+
+    If it `is_new`, it means the same wherever it occurs. Otherwise it is an ordinary word.
+    """
 
     text: str
     is_new: bool
 
     @property
     def pattern(self) -> str:
-        """A pattern that finds this word in a value.
+        """A regular expression that finds a recorded text in a value of an HTTP request.
 
         An ordinary word must be the whole value, or the name of a file.
         """
@@ -47,11 +50,10 @@ class Word:
 
 @dataclass(frozen=True, kw_only=True)
 class Mark:
-    """A text that can stand for the id: a request has sent it, and later replies show it.
+    """A text that the user saved during a recording, which a replay replaces by a unique id.
 
-    The request `write` has it in a `field`, and `shown_by` has the replies.
-
-    A file that is not text has no `word`, and gets the id at its end.
+    The request `write` has sent it in `field`, and the replies in `shown_by` show it. A file that
+    is not text has no `word`, and gets the id at its end.
     """
 
     write: Exchange
@@ -63,9 +65,9 @@ class Mark:
 def find_marks(
     exchanges: Sequence[Exchange], passwords: NamedPasswords, suggested: str
 ) -> list[Mark]:
-    """Return the best mark of each field that has one, the likeliest first.
+    """Return the texts that recorded requests saved and later replies show, the likeliest first.
 
-    `suggested` is a word that the user was asked to save.
+    There is at most one for each field. `suggested` is a word that the user was asked to save.
     """
     login_path = passwords.logins[0].path if passwords.logins else None
     ranked: dict[str | bytes, tuple[tuple[int, ...], Mark]] = {}
@@ -134,7 +136,7 @@ def stem_of(filename: str) -> str:
 
 
 def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
-    """Return a sort key that is highest for the mark most likely to be the saved text.
+    """Return a sort key that is highest for the recorded text that the user most likely saved.
 
     The content of a file is worth more than its name, and the last thing saved is the goal.
     """
@@ -154,7 +156,7 @@ def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
 
 
 def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
-    """Yield the names that these requests have given, which may have to be unique."""
+    """Yield the names that recorded requests gave to new things, which may have to be unique."""
     for write in writes:
         fields = fields_of(write)
         segments = [one for one in fields if one.place is Place.PATH and one.value]

@@ -16,7 +16,10 @@ _INPUT_NAME = re.compile(r"""\sname=["']?([^"'\s>]+)""")
 
 
 class NamedPasswords:
-    """The passwords whose place says what they are, also inside another value."""
+    """Finds the passwords in recorded HTTP requests whose field or header is named as such.
+
+    That includes those inside another value, such as JSON in a form.
+    """
 
     def __init__(self, exchanges: Iterable[Exchange]) -> None:
         self._input_names: set[str] = set()
@@ -34,7 +37,7 @@ class NamedPasswords:
                 self._input_names.update(_INPUT_NAME.findall(tag))
 
     def is_password(self, one: Field) -> bool:
-        """Return whether the whole value of a field is a password."""
+        """Return whether a field of an HTTP request is a password, judging by its name."""
         if one.place in (Place.PATH, Place.FILE_NAME) or one.value in SWITCHES:
             return False
         return one.name in self._input_names or bool(_PASSWORD_NAME.search(one.name))

@@ -47,12 +47,12 @@ _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 
 @dataclass(frozen=True, kw_only=True)
 class Style:
-    """The choices with which a recording is turned into a candidate for a visit.
+    """The options with which a recording is turned into HTTP requests to replay.
 
-    A visit that `is_thorough` fetches its tokens for each write, traces every value that it can,
-    and keeps the requests that are seldom needed.
-    One that `has_context` keeps the headers that a browser adds, such as `Referer`.
-    One that `renames` gives a new name to everything that the user has named.
+    With `is_thorough`, the replay fetches its tokens for each write, traces every value that it
+    can, and keeps the requests that are seldom needed. With `has_context`, it keeps the headers
+    that a browser adds, such as `Referer`. With `renames`, it gives a new name to everything that
+    the user has named.
     """
 
     is_thorough: bool = False
@@ -61,7 +61,7 @@ class Style:
 
 
 class Outline:
-    """Builds the requests of one candidate for a visit, whose last request is `read`.
+    """Builds one candidate set of HTTP requests to replay, which ends with the recorded `read`.
 
     Raises RecordingError.
     """
@@ -94,11 +94,11 @@ class Outline:
 
     @property
     def exchanges(self) -> set[Exchange]:
-        """The recorded exchanges that the visit repeats."""
+        """The recorded HTTP requests that a replay repeats."""
         return {exchange for requests in self._requests.values() for exchange in requests}
 
     def visit(self) -> Visit:
-        """Return the visit that these requests make up."""
+        """Assemble the chosen HTTP requests into the login, write, read and pages to replay."""
         write, read = self._list("write"), self._list("read")
         templates = (text for request in (*write, *read) for text in request.sent_templates())
         used = {one.name for text in templates for one in placeholders_in(text)}
@@ -113,7 +113,7 @@ class Outline:
         )
 
     def _list(self, section: Section) -> tuple[Request, ...]:
-        """Return the requests in their order, without those that only repeat another."""
+        """Return the HTTP requests of one section of a replay in order, without duplicates."""
         requests: list[Request] = []
         for exchange in sorted(self._requests[section], key=lambda one: one.began):
             take = self._takes[section, exchange]
@@ -125,7 +125,7 @@ class Outline:
     # -- requests ----------------------------------------------------------------------------------
 
     def _add(self, section: Section, exchange: Exchange) -> None:
-        """Add a request, and all whose replies it needs."""
+        """Add a recorded HTTP request to a replay, with all requests whose replies it needs."""
         if exchange in self._requests[section]:
             return
         translate = partial(self._translate, section, exchange)
@@ -162,9 +162,9 @@ class Outline:
         return self._style.has_context or name not in CONTEXT_HEADERS
 
     def _own_cookies(self, section: Section, exchange: Exchange) -> str:
-        """Return a `cookie` header if the client has made a cookie from a token, or else "".
+        """Return a `cookie` header for a replay if the browser has made a cookie from a token.
 
-        The replayer's cookie jar has all other cookies.
+        Otherwise return "", since the replay's cookie jar has all other cookies.
         """
         earlier = (one for one in self._story.exchanges if one.precedes(exchange))
         of_server = {name for one in earlier for name in cookies_set_by(one)}
@@ -183,7 +183,7 @@ class Outline:
         return f"{literal(user)}:{self._secret(password, 'PASSWORD', f'the password of {user}')}"
 
     def _own_basic_auth(self, login: str, origin: str) -> str:
-        """Return the template for a basic login that only some requests have.
+        """Return the template for an HTTP Basic login that only some recorded requests have.
 
         One example is a request that fetches a token.
         """
@@ -219,14 +219,14 @@ class Outline:
         return _substitute(field.value, patterns)
 
     def _passwords_in(self, exchange: Exchange, field: Field) -> Iterator[tuple[str, str]]:
-        """Yield a pattern for each password in a field's value, with its template."""
+        """Yield a regex for each password in a request's field, with its placeholder."""
         for pattern, password, encoding in self._passwords.inside(exchange, field):
             yield pattern, self._password(password, f"|{encoding}" if encoding else "")
 
     def _arguments_in(
         self, section: Section, exchange: Exchange, field: Field
     ) -> Iterator[tuple[str, str]]:
-        """Yield a pattern for each token among the arguments in a document, with its template."""
+        """Yield a regex for each token among a request's RPC arguments, with its placeholder."""
         for part in values_in(field):
             is_inner = part != field and is_positional(part) and looks_random(part.value)
             if is_inner and (source := self._sources.find_value(exchange, part)):
@@ -240,7 +240,10 @@ class Outline:
         return f"${{{self._variables.name(value, kind, origin)}{encoding}}}"
 
     def _take(self, user: Section, source: Source, name: str) -> str:
-        """Return the placeholder for a value that a request of the section `user` needs."""
+        """Return the placeholder for a value that a replay must extract from an earlier reply.
+
+        `user` is the section whose request needs the value, such as `read`.
+        """
         section = self._section_for(user, source)
         takes = self._takes[section, source.exchange]
         known = next((known for known, take in takes.items() if take == source.take), None)
@@ -253,7 +256,7 @@ class Outline:
         return placeholder(known)
 
     def _section_for(self, user: Section, source: Source) -> Section:
-        """Return the section of the visit that must fetch a value for the section `user`.
+        """Return which section of a replay, such as `login`, must fetch a value that `user` needs.
 
         A token belongs to a session, so a read cannot use that of a write. An id is the write's
         own.
@@ -272,13 +275,13 @@ class Outline:
 
 
 def _texts_of(request: Request) -> Iterator[str]:
-    """Yield the texts of a request as it sends them, but without the values of placeholders."""
+    """Yield the texts that a request's template would send, without its placeholders' values."""
     for template in texts_in(to_builtins(request)):
         yield fill(template, defaultdict(lambda: "\0"))
 
 
 def _is_worth_hiding(field: Field) -> bool:
-    """Return whether a token's value is a secret, which that of `session_name` is not."""
+    """Return whether a token-like field of a request is a secret, unlike `session_name`, say."""
     is_named = is_secret_name(field.name) or field.place in (Place.HEADER, Place.COOKIE)
     return is_named or looks_random(field.value)
 
@@ -293,9 +296,9 @@ def _name_for(field: Field) -> str:
 
 
 def _substitute(value: str, templates: Mapping[str, str]) -> str:
-    """Return a value as a template, with a template in place of each pattern's matches.
+    """Turn a recorded value into a template, replacing each match of a regex by a placeholder.
 
-    `templates` has them by pattern.
+    `templates` has the placeholder for each regex.
     """
     if not templates:
         return literal(value)

@@ -20,7 +20,7 @@ MADE_UP = re.compile(
 
 
 class Before:
-    """What the client has seen and sent before a request."""
+    """What a browser had seen and sent in a recording before one given HTTP request."""
 
     def __init__(self, exchanges: Sequence[Exchange], request: Exchange) -> None:
         self.exchanges = [one for one in exchanges if one.precedes(request)]
@@ -38,20 +38,20 @@ class Before:
 
     @cached_property
     def cookies(self) -> set[str]:
-        """The values of the cookies that earlier replies have set."""
+        """The values of the cookies that earlier HTTP replies of a recording have set."""
         return {value for one in self.exchanges for value in cookies_set_by(one).values()}
 
     def is_in_pages(self, text: str) -> bool:
-        """Return whether an earlier address or reply, other than a script, has a text."""
+        """Return whether a text occurs in a recording's earlier URLs or replies, except scripts."""
         return has_word(self._pages, text)
 
     def has(self, text: str) -> bool:
-        """Return whether any earlier address, page or script has a text."""
+        """Return whether a text occurs in any earlier URL, web page or script of a recording."""
         return self.is_in_pages(text) or has_word(self._scripts, text)
 
 
 def has_word(document: str, text: str) -> bool:
-    """Return whether a document has a text, perhaps escaped, that ends where a word does."""
+    """Return whether a document contains a text, perhaps escaped, that ends at a word boundary."""
     forms = {text, html.escape(text), json.dumps(text)[1:-1], text.replace("'", "&#39;")}
     patterns = (rf"{re.escape(form)}(?![A-Za-z0-9])" for form in forms if form in document)
     return any(re.search(pattern, document) for pattern in patterns)

@@ -24,7 +24,7 @@ _IDENTIFIER = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{12
 
 @dataclass(frozen=True)
 class Source:
-    """How to `take` a value from the reply of an `exchange`, and how it is used."""
+    """The recorded HTTP reply from which a later request gets a value, and how to extract it."""
 
     exchange: Exchange
     take: Take
@@ -33,9 +33,9 @@ class Source:
 
 
 class Sources:
-    """Finds the earlier reply from which a request's value comes.
+    """Finds the earlier HTTP reply from which a recorded request has got one of its values.
 
-    Unless it `is_thorough`, it takes the ids of things that were already there for constants.
+    Unless it `is_thorough`, it treats the ids of things that already existed as constants.
     """
 
     def __init__(self, story: Story, words: NewWords, *, is_thorough: bool) -> None:
@@ -44,7 +44,7 @@ class Sources:
         self._is_thorough = is_thorough
 
     def find_value(self, request: Exchange, field: Field) -> Source | None:
-        """Return the reply from which a field's value comes, if that may differ next time."""
+        """Return the earlier reply that gave a request's value, if that may differ in a replay."""
         if not field.value or len(field.value) > MAX_VALUE_LENGTH:
             return None
         is_in_header = field.place in (Place.HEADER, Place.COOKIE)
@@ -55,7 +55,7 @@ class Sources:
         return None
 
     def find_link(self, request: Exchange) -> Source | None:
-        """Return the source of a request's whole address, if the server has made that."""
+        """Return the earlier reply that gave a request's whole URL, if the server generated it."""
         story = self._story
         segments = [one for one in fields_of(request) if one.place in (Place.PATH, Place.QUERY)]
         has_word = any(map(self._words.patterns_for, segments))
@@ -78,9 +78,9 @@ class Sources:
         return [one for one in self._story.usable if one.precedes(request)]
 
     def _candidates(self, request: Exchange, field: Field) -> Iterable[Exchange]:
-        """Return the earlier exchanges that may be the source of a value, the likeliest first.
+        """Return the earlier HTTP replies that may have given a request's value, likeliest first.
 
-        A login may renew a token, and only the first reply with an id has surely made it.
+        A login may renew a token, and only the first reply with an id has surely generated it.
         """
         story, earlier = self._story, self._earlier(request)
         if is_token(field):

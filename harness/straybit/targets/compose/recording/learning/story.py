@@ -33,18 +33,21 @@ _NO_PLAIN_PAGE = re.compile(r"log.?(in|out|off)|sign.?(in|out)|new|add|create|ed
 
 @dataclass(frozen=True)
 class NewWords:
-    """The `words` that each write has anew, by their names. `kinds` says how to invent them."""
+    """The texts in recorded requests that each replay must replace with new ones, by name.
+
+    `kinds` says how to generate each.
+    """
 
     words: Mapping[str, Word]
     kinds: Mapping[str, str]
 
     @property
     def texts(self) -> dict[str, str]:
-        """The recorded text of each word, by its name."""
+        """The recorded text that each placeholder of a replay stands for, by its name."""
         return {name: word.text for name, word in self.words.items()}
 
     def patterns_for(self, field: Field) -> dict[str, str]:
-        """Return the pattern of each word that a field has, with its placeholder."""
+        """Return a regex and a placeholder for each text in a field that a replay must replace."""
         return {
             word.pattern: placeholder(name)
             for name, word in self.words.items()
@@ -52,31 +55,32 @@ class NewWords:
         }
 
     def sent_by(self, exchange: Exchange) -> dict[str, str]:
-        """Return the recorded text of each new word that a request has sent, by its name.
+        """Return the texts in a recorded request that a replay must replace, by their names.
 
-        Ordinary words are left out.
+        Ordinary words, which may mean something else there, are left out.
         """
         sent = {one for field in fields_of(exchange) for one in self.patterns_for(field).values()}
         new = ((name, word) for name, word in self.words.items() if word.is_new)
         return {name: word.text for name, word in new if placeholder(name) in sent}
 
     def occur_in(self, exchange: Exchange) -> bool:
-        """Return whether a request has sent any of these words."""
+        """Return whether a recorded request has any text that each replay must replace."""
         return any(map(self.patterns_for, fields_of(exchange)))
 
 
 def _may_have(field: Field, word: Word) -> bool:
-    """Return whether a word in a field can be the one that the user has typed.
+    """Return whether a word in a request's field can be the one that the user has typed.
 
-    An ordinary word in a path is a route, unless it is the name of a file.
+    An ordinary word in a URL path is part of a route, unless it is the name of a file.
     """
     return word.is_new or field.place is not Place.PATH or field.value != word.text
 
 
 class Story:
-    """Tells the login, the write and the other parts of a recording apart.
+    """Sorts the HTTP requests of a recording into the login, the write and the rest.
 
-    `exchanges` are those with the server that has got the `mark`.
+    `mark` is the text that the user has saved, and `exchanges` are those with the server that got
+    it.
     """
 
     def __init__(self, exchanges: Sequence[Exchange], mark: Mark, passwords: Passwords) -> None:
@@ -92,7 +96,10 @@ class Story:
     # -- the login ---------------------------------------------------------------------------------
 
     def login(self, *, is_thorough: bool) -> list[Exchange]:
-        """Return the last request with a password before the write, and what may belong to it."""
+        """Return the recorded requests that log in: the last with a password before the write.
+
+        With `is_thorough`, that includes the other requests which may prepare the session.
+        """
         if self._login is None:
             return []
         if not is_thorough:
@@ -106,23 +113,23 @@ class Story:
         return self._follows_login(exchange)
 
     def _follows_login(self, exchange: Exchange) -> bool:
-        """Return whether the login has redirected to a request, perhaps in several steps."""
+        """Return whether a recorded login has redirected to a request, perhaps in several steps."""
         earlier = [one for one in self.usable if one.precedes(exchange)]
         if not earlier or not earlier[-1].reply_header("location").endswith(exchange.target):
             return False
         return earlier[-1] is self._login or self._follows_login(earlier[-1])
 
     def is_of_login(self, exchange: Exchange) -> bool:
-        """Return whether a request is the one with the password, or came before it."""
+        """Return whether a recorded HTTP request is the login, or came before it."""
         return self._login is not None and exchange.began <= self._login.began
 
     @cached_property
     def shared_login(self) -> str:
-        """The `USER:PASSWORD` in the header of the write, or an empty string."""
+        """The HTTP Basic `USER:PASSWORD` of the recorded request that saves the data, or ""."""
         return basic_login(self.mark.write)
 
     def find_setter(self, cookie: str, user: Exchange) -> Exchange | None:
-        """Return the request that a new session needs to get a cookie, if any."""
+        """Return the recorded request that a new session must repeat to get a cookie, if any."""
         setters = [
             one for one in self.usable if one.precedes(user) and cookies_set_by(one).get(cookie)
         ]
@@ -132,7 +139,7 @@ class Story:
 
     @cached_property
     def usable(self) -> list[Exchange]:
-        """The exchanges that may be repeated."""
+        """The recorded requests that a replay may repeat, unlike failed logins or images."""
         return [
             one
             for one in self.exchanges
@@ -144,17 +151,17 @@ class Story:
     # -- the write ---------------------------------------------------------------------------------
 
     def is_before_write(self, exchange: Exchange) -> bool:
-        """Return whether a request came before the first one with the mark."""
+        """Return whether a recorded request came before the one that saved the user's text."""
         return exchange.began < self.mark.write.began
 
     @cached_property
     def changes(self) -> list[Exchange]:
-        """The requests after the login that may have changed data."""
+        """The recorded HTTP requests after the login that may have changed data."""
         return [one for one in self.usable if one.may_change_data and not self.is_of_login(one)]
 
     @cached_property
     def writes(self) -> list[Exchange]:
-        """The first request with the mark, and the later ones that go on with its work."""
+        """The recorded request that first saved the user's text, and its follow-up requests."""
         writes = [self.mark.write]
         words = self._collect_words(find_names(writes, self.before), writes)
         for change in self.changes:
@@ -170,7 +177,7 @@ class Story:
         return any(map(finder.find_value, fields))
 
     def may_be_new_id(self, field: Field) -> bool:
-        """Return whether a field's value may be an id that the server has made for the write."""
+        """Return whether a value in a recorded request may be a new id for the saved data."""
         value = field.value
         if field.place is Place.COOKIE or " " in value or not value:
             return False
@@ -181,7 +188,7 @@ class Story:
         return is_id_name(field.name) and field not in self._sent_before
 
     def is_old_address(self, address: str) -> bool:
-        """Return whether an address, or the start of one, was known before the write."""
+        """Return whether a URL, or a prefix of one, was known before the user saved any text."""
         is_of_write = f"{self.mark.write.path}/".startswith(f"{address.rstrip('/')}/")
         return is_of_write or self.before.is_in_pages(address)
 
@@ -191,12 +198,16 @@ class Story:
         return {field for one in requests for field in fields_of(one)}
 
     def writes_before(self, read: Exchange, *, is_thorough: bool) -> list[Exchange]:
-        """Return the requests that store what a reply shows."""
+        """Return the recorded requests that store the data which the reply to `read` shows."""
         changes = self.changes if is_thorough else self.writes
         return [one for one in changes if one.precedes(read)]
 
     def new_words(self, *, renames: bool) -> NewWords:
-        """Return the id, the names, and the values that the client has made up."""
+        """Return the recorded texts that each replay must make anew.
+
+        Those are the saved text, the names of new things, and the values that the browser has made
+        up.
+        """
         earlier = [one for one in self.changes if self.is_before_write(one)]
         names = [
             *find_names(self.writes, self.before),
@@ -233,7 +244,7 @@ class Story:
     # -- other pages -------------------------------------------------------------------------------
 
     def pages(self) -> list[Exchange]:
-        """Return the last pages that the user has looked at before changing anything."""
+        """Return the last web pages that the user opened in a recording before any change."""
         first_change = self.changes[0] if self.changes else self.mark.write
         pages = {
             one.target: one
@@ -244,9 +255,9 @@ class Story:
 
 
 def _is_plain_page(exchange: Exchange) -> bool:
-    """Return whether an exchange is a page that is safe to request again and again.
+    """Return whether a recorded request is for a web page that is safe to request repeatedly.
 
-    Opening a form may make a draft, and a query may have a token or a time.
+    Opening a form may create a draft, and a query may have a token or a time.
     """
     is_shown = exchange.headers.get("sec-fetch-dest", "document") == "document"
     is_success = exchange.method == "GET" and exchange.status == 200

@@ -39,22 +39,23 @@ _ESCAPINGS: tuple[tuple[Take, Callable[[str], str]], ...] = (
 
 
 def is_id_name(name: str) -> bool:
-    """Return whether a field of this name has the number or the key of something."""
+    """Return whether the name of a request's field suggests that it holds an id or a key."""
     return _ID_NAME.search(name) is not None
 
 
 def cookies_set_by(exchange: Exchange) -> dict[str, str]:
-    """Return the cookies of a reply."""
+    """Return the cookies that a recorded HTTP reply sets, by name."""
     headers = (value for name, value in exchange.reply_headers if name == "set-cookie")
     pairs = (value.partition(";")[0].partition("=") for value in headers)
     return {name.strip(): value.strip().strip('"') for name, _, value in pairs}
 
 
 class TakeFinder:
-    """Finds values in the reply of one exchange.
+    """Finds rules with which a replay can extract values, such as tokens, from one HTTP reply.
 
-    `words` has the recorded text of each value that a write has anew, by its name.
-    If the reply `may_grow` with each write, a value is only told from others by such a word.
+    `words` has the recorded text of each value that every replay makes anew, by its name. If the
+    reply `may_grow` with each write, as a list does, only such a word can tell a value from the
+    others.
     """
 
     def __init__(self, exchange: Exchange, words: Mapping[str, str], *, may_grow: bool) -> None:
@@ -64,12 +65,12 @@ class TakeFinder:
         self._may_grow = may_grow
 
     def find_value(self, field: Field) -> Take | None:
-        """Return how to take the value of a field, if the reply has it."""
+        """Return a rule that extracts a request's value from an earlier reply, if that has it."""
         takes = (take for take in self._propose(field) if self._take(take) == field.value)
         return next(takes, None)
 
     def find_link(self, target: str) -> Take | None:
-        """Return how to take a link to a path and a query, if the reply has one."""
+        """Return a rule that extracts a link to the URL `target` from a reply, if that has one."""
         takes = (take for take in self._propose_links(target) if self._leads_to(take, target))
         return next(takes, None)
 
@@ -113,7 +114,7 @@ class TakeFinder:
         return [preferred, *tokens] if preferred in names else tokens
 
     def _json_paths(self, is_wanted: Callable[[str], bool]) -> list[str]:
-        """Return the paths of the wanted values in a JSON reply, the shortest first.
+        """Return the key paths of the wanted values in a JSON reply, the shortest first.
 
         Paths through a list that may grow are left out, since a place in it says nothing.
         """
@@ -148,7 +149,10 @@ class TakeFinder:
                 yield from self._narrow(escaping, [pattern, rf"{pattern}(?![\w/?-])"])
 
     def _narrow(self, base: Take, patterns: list[str]) -> Iterator[Take]:
-        """Yield the patterns that are not ambiguous, and then ways to choose among matches."""
+        """Yield rules that extract a value from a reply by regex, the unambiguous ones first.
+
+        The later ones say which of several matches to take.
+        """
         takes = [replace(base, pattern=pattern) for pattern in patterns]
         anchors = [name for name, text in self._words.items() if text in self._reply.text]
         for take in takes:
@@ -162,7 +166,7 @@ class TakeFinder:
         yield replace(takes[-1], match=-1)
 
     def _shape(self, text: str) -> str:
-        """Return a pattern for a text, in which each word with a digit may change."""
+        """Return a regex for a text of a reply, in which each word with a digit may change."""
         names = {word: name for name, word in self._words.items()}
         words = "".join(f"{re.escape(word)}|" for word in sorted(names, key=len, reverse=True))
         parts = re.split(rf"({words}(?<![A-Za-z])[A-Za-z]*\d[A-Za-z0-9]*)", text)
@@ -177,7 +181,7 @@ class TakeFinder:
 
 
 def _is_named_by(left: str, field: Field) -> bool:
-    """Return whether the text before a value shows that it is the value of this field."""
+    """Return whether the text before a value in a reply labels it as the given request field."""
     if len(field.value) >= MIN_UNIQUE_LENGTH:
         return True
     name = re.sub(r"""(?:["']\s+value)?\\?["']?\s*[:=/]\s*\\?["']?$""", "", left)
