@@ -1,17 +1,22 @@
 """The JSON Schema of result.json, generated from the types of its records.
 
+The meaning of each key comes from result_keys.toml.
 Run `python docs/schema.py > docs/result.schema.json` to update the file after a change.
 """
 
 from __future__ import annotations
 
 import sys
+import tomllib
+from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from straybit.journal.records import SCHEMA
 from straybit.journal.result import RunResult
+
+MEANINGS = tomllib.loads(Path(__file__).with_name("result_keys.toml").read_text())
 
 
 def result_schema() -> dict[str, Any]:
@@ -24,10 +29,16 @@ def result_schema() -> dict[str, Any]:
             # Only the summary: Python 3.13 removes the indentation of a docstring's other lines.
             definition["description"] = definition["description"].partition("\n")[0]
     schema["$defs"]["RunResult"]["properties"]["schema"] = {"const": SCHEMA}
+    for record, meanings in MEANINGS.items():
+        for key, meaning in meanings.items():
+            schema["$defs"][record]["properties"][key]["description"] = meaning
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "straybit result.json",
-        "description": "The result of a run; docs/reference/commands.md explains every key.",
+        "description": (
+            "The result of a run. A name that ends in `_s` is in seconds. "
+            "A time counts from the start of the run, unless its key says otherwise."
+        ),
         **schema,
     }
 

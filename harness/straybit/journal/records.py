@@ -2,7 +2,7 @@
 
 Times that end in `_s` are seconds since the start of the run, on one monotonic clock,
 unless stated otherwise.
-docs/reference/commands.md explains every key.
+docs/result.schema.json explains every key.
 """
 
 from __future__ import annotations

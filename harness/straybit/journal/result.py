@@ -84,7 +84,7 @@ class Controls(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RunResult(msgspec.Struct, frozen=True, kw_only=True):
-    """The content of result.json; docs/reference/commands.md explains every key."""
+    """The content of result.json; docs/result.schema.json explains every key."""
 
     schema: int = SCHEMA
     straybit: str = ""

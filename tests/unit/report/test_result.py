@@ -309,15 +309,15 @@ def test_the_schema_in_docs_is_current():
     assert (DOCS / "result.schema.json").read_text() == SCHEMA["schema_text"]()
 
 
-def test_the_docs_explain_every_key():
-    """docs/reference/commands.md has a section for each record of result.json, which lists all its keys."""
-    sections = {
-        part.split("\n", 1)[0]: part
-        for part in (DOCS / "reference/commands.md").read_text().split("\n#### ")
-    }
-    for name, definition in SCHEMA["result_schema"]()["$defs"].items():
-        for key in definition.get("properties", ()):
-            assert f"`{key}`" in sections[name], f"{name}.{key}"
+def test_the_schema_explains_every_key():
+    """Each key of each record of result.json has its meaning in docs/result_keys.toml."""
+    unexplained = [
+        f"{name}.{key}"
+        for name, definition in SCHEMA["result_schema"]()["$defs"].items()
+        for key, entry in definition.get("properties", {}).items()
+        if not entry.get("description")
+    ]
+    assert unexplained == []
 
 
 def test_phases_that_never_came_are_absent():
