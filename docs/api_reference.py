@@ -20,12 +20,21 @@ MEMBERS = {
     "Cluster": ("",),
     "Partition": ("",),
     "Trial": ("expect_", "join", "outrun_log", "retire", "watch", "wait_delivered"),
+    "StormTrial": (),
     "target.Target": ("",),
     "target.Host": ("run", "link", "port", "s3", "group"),
-    "target.System": ("",),
-    "Run": ("",),
+    "target.System": (
+        *("steady", "drive", "state", "notices", "alarms"),
+        *("reread", "aftershock", "prepare", "lost", "close"),
+    ),
+    "Run": (
+        *("balancers", "create_buckets", "put", "get", "together"),
+        *("trial", "record", "expect", "phase", "wait_until"),
+    ),
 }
 """Classes whose members are listed instead of their constructors, and how those members begin."""
+CREATED_BY_STRAYBIT = {"Trial"}
+"""Classes that get only their summary, since the rest of the docstring is on the constructor."""
 
 
 def parameters(function: Callable[..., object]) -> str:
@@ -70,7 +79,8 @@ def entry(name: str) -> Iterator[str]:
     is_error = inspect.isclass(thing) and issubclass(thing, BaseException)
     if name not in MEMBERS and not is_error:
         yield f"**`{thing.__name__}{parameters(thing)}`**"
-    yield from description(thing)
+    paragraphs = list(description(thing))
+    yield from paragraphs[:1] if name in CREATED_BY_STRAYBIT else paragraphs
     if name in MEMBERS:
         yield from members(thing, MEMBERS[name])
 
