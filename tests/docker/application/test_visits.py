@@ -8,6 +8,7 @@ import pytest
 from small_applications import POLICY, REDIS, SERVE, STORE, failure_of, gaps_of, passes, python
 
 from straybit import FullDisk, Kill, Reboot, TrialFailed
+from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.trial.acceptance import risks_behind
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
@@ -132,7 +133,8 @@ def test_a_setting_that_is_renamed_survives(start, project):
     services = notebook_with(project, notebook.SETTING, SETTING_IN_FILE.format(in_place=False))
     cluster = start(services, DESCRIPTION, volumes=["data"])
     for fault in (FullDisk("web"), Kill("web"), Reboot()):
-        passes(cluster, fault)
+        history = passes(cluster, fault).history
+        assert not record_data(history, zero=history.start).has_no_data
 
 
 SETTING_IN_SQLITE = """
@@ -230,6 +232,8 @@ def test_a_drafted_test_finds_a_worker_that_stops_receiving(project):
     )
     assert "acknowledged writes are missing" in output
     assert "still in /data/jobs of broker" in output
+    assert "worker: only that it runs" in project.description.read_text()
+    assert "worker: only that it runs" not in output
 
 
 def test_a_worker_that_subscribes_again_passes(start, project):

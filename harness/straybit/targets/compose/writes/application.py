@@ -77,10 +77,11 @@ class ApplicationWrites:
         tracker = self._tracker
         survey = ApplicationSurvey(store, LIVE)
         before = tracker.take_censuses()
-        tracker.record()
+        tracker.record(between_services=True)
         backlog = survey.conclude(survey.measure_delay())
         oldest = survey.keys.acknowledged[0]
         hops, _ = tracker.read_hops()
+        links = tracker.read_carrying_links()
 
         files = list(self._find_files(survey, before))
         by_key = tracker.find_holders(files)
@@ -91,7 +92,7 @@ class ApplicationWrites:
         used = {holder.store for holder in holders}
         files = [one for one in files if one.role is not FileRole.SQLITE or one.path in used]
         files = without_logs(files, has_holders=bool(holders))
-        way = Way(hops=hops.get(oldest, ()), holders=holders, files=files)
+        way = Way(hops=hops.get(oldest, ()), links=links, holders=holders, files=files)
 
         backlog.queue = way.delivery.store if way.delivery else ""
         backlog.find_held = partial(self._find_held, way)
@@ -130,11 +131,11 @@ class ApplicationWrites:
 
     @property
     def links(self) -> set[tuple[str, str]]:
-        """The pairs of a service and a store that a write through the application is known to use.
+        """The caller and the callee of each link that a write through the application uses.
 
         Reading the write back counts, too.
         """
-        return {(hop.service, hop.store) for way in self._ways.values() for hop in way.hops}
+        return {link for way in self._ways.values() for link in way.links}
 
     def why_unwritten(self, service: str) -> str:
         """Return a message if no write through the application reaches a service's volumes.

@@ -20,7 +20,14 @@ from straybit.targets.compose.own_data.census import Census
 from straybit.targets.compose.own_data.reader import read_sqlite
 from straybit.targets.compose.store_drivers.driven_store import DrivenStore
 from straybit.targets.compose.store_drivers.starts import is_store
-from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, find_hops
+from straybit.targets.compose.writes.way import (
+    FileRole,
+    Holder,
+    Hop,
+    KeptFile,
+    find_carrying_links,
+    find_hops,
+)
 from straybit_faults.disk.census_protocol import FileTraits
 
 
@@ -58,13 +65,13 @@ class IdTracker:
 
     # -- the traffic -------------------------------------------------------------------------------
 
-    def record(self) -> None:
-        """Record the services' network traffic to the stores from now on."""
+    def record(self, *, between_services: bool = False) -> None:
+        """Record the services' network traffic to the stores from now on, and perhaps all other."""
         if isinstance(self._services.proxies, Attachment):
             stores = self._store_services
             for link in self._links.server.proxies():
                 caller, callee = link_ends(link)
-                if callee in stores and caller not in (TEST, *stores):
+                if (between_services or callee in stores) and caller not in (TEST, *stores):
                     self._links.observe(link)
         self.skip_traffic()
 
@@ -82,6 +89,11 @@ class IdTracker:
         is_complete = not (events and 0 < self._first_event < events[0].seq)
         of_services = (event for event in events if link_ends(event.proxy)[0] != TEST)
         return find_hops(of_services, self._store_services), is_complete
+
+    def read_carrying_links(self) -> set[tuple[str, str]]:
+        """Return the caller and the callee of each recorded link that has carried a written id."""
+        events = self._links.server.traffic(self._first_event).passages
+        return find_carrying_links(events)
 
     # -- the stores --------------------------------------------------------------------------------
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from straybit.chaos.history.own_data import Place
 from straybit.chaos.workload.values import count_values
-from straybit.targets.compose.network.traffic import link_ends
+from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.own_data.census import Census
 from straybit_faults.disk.census_protocol import FileTraits, WriteStyle
 from straybit_faults.traffic import TrafficEvent
@@ -94,10 +94,11 @@ class Way:
     """Where a write through an application goes without a fault.
 
     `hops` are its steps between services and stores. `holders` and `files` are where its id stays
-    in the end.
+    in the end. `links` have carried ids, also those to a broker that straybit does not know.
     """
 
     hops: Sequence[Hop] = ()
+    links: Collection[tuple[str, str]] = ()
     holders: Collection[Holder] = ()
     files: Sequence[KeptFile] = ()
 
@@ -137,6 +138,12 @@ def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[s
             for key in count_values(event.data.decode("latin-1")):
                 hops[key][Hop(service, store, event.direction is Direction.UP)] = None
     return {key: list(own) for key, own in hops.items()}
+
+
+def find_carrying_links(events: Iterable[TrafficEvent]) -> set[tuple[str, str]]:
+    """Return the links between services that have carried a written id, in any protocol."""
+    links = {link_ends(one.proxy) for one in events if count_values(one.data.decode("latin-1"))}
+    return {(caller, callee) for caller, callee in links if caller != TEST}
 
 
 def find_changed(before: Census, after: Census) -> list[str]:
