@@ -58,6 +58,7 @@ def assert_no_leak(*steps, **options):
         {"body": "text=milk&kennwort=sesame42"},
         {"body": {"text": "milk", "smtp": {"password": "sesame"}}},
         {"body": {"text": "milk", "password": "sesame", "again": "sesame"}},
+        {"body": {"text": "milk", "password": "sesame", "as": "ann:sesame"}},
         {"body": {"text": "milk", "query": 'login(password: "sesame")'}},
         {"body": {"text": "milk", "smtp": json.dumps({"pwd": '"sesame"'})}},
         {"body": {"text": "milk", "smtp": "host: mail\npassword: sesame\n"}},
@@ -81,6 +82,9 @@ def test_a_secret_in_the_write_becomes_a_variable(keys):
         ("POST /rein", {"body": "user=ann&kennwort=sesame"}),
         ("POST /rein", {"body": "data=%7B%22k%22%3A%22sesame%22%7D"}),
         ("POST /rein", {"body": "ann sesame"}),
+        ("POST /rein", {"body": "user=ann&password=open; sesame"}),
+        ("POST /rein", {"body": {"user": "ann", "secretText": "sesame"}}),
+        ("POST /rein", {"body": '<s:In xmlns:s="urn:a"><K>sesame</K></s:In>', "headers": XML}),
         ("POST /rein", {"headers": {"x-zugang": "sesame"}}),
         ("POST /rein", multipart('name="kennwort"', "sesame")),
         ("POST /graphql", {"body": {"query": 'mutation { rein(k: "sesame") }'}}),
@@ -92,6 +96,22 @@ def test_a_secret_in_the_write_becomes_a_variable(keys):
 def test_a_login_is_known_by_its_session(line, keys):
     """No name says that it has a password."""
     assert_no_leak((line, keys | SESSION), *IN_SESSION)
+
+
+def test_a_login_with_a_query_may_get_a_page():
+    """A page alone, which sets a cookie too, is no login."""
+    page = {"reply_headers": SESSION["reply_headers"] | {"content-type": "text/html"}}
+    assert_no_leak(("GET /rein?u=ann&k=sesame", page), *IN_SESSION)
+    assert first(("GET /login/welcome", page), *IN_SESSION).secrets == []
+
+
+def test_a_login_without_any_sign_has_no_password_in_any_candidate():
+    """Its session is older, and the script has opened no form."""
+    login = {"body": "u=ann&k=sesame", "headers": IN_SESSION[0][1]["headers"]}
+    steps = recording(("GET /", SESSION), ("POST /rein", login), *IN_SESSION)
+    texts = [dump_visit(one.visit) for one in learn(steps, suggested="milk")]
+    assert any("POST /rein" in text for text in texts)
+    assert not any("sesame" in text for text in texts)
 
 
 def test_a_login_is_known_by_the_page_before_it():

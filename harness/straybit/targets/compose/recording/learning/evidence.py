@@ -4,7 +4,8 @@ Theory of operation. A request shows that it is a login by what it does: it foll
 asks for a password, or its reply has a token that later requests send. Which of its values is the
 password cannot be seen, so each counts as one, unless there is a reason why it is not.
 
-If a recording has no login at all, each request may carry the password itself.
+If a recording shows no login, any change before the write may be one, and each request may carry
+the password itself.
 """
 
 from __future__ import annotations
@@ -31,13 +32,13 @@ MIN_PIN_LENGTH = 4
 
 _INPUT = re.compile(r"<input\b", re.I)
 _POSITIONAL = frozenset({"", "params", "parameters", "args", "arguments"})
-_HARMLESS_NAMES = frozenset(
-    """
-    jsonrpc method id name action op version encoding xmlns type format lang language locale
-    next url uri redirect to submit with title subject description text content body
-    """.split()  # noqa: SIM905 - a literal list would take a line for each word
+_HARMLESS_NAME = re.compile(
+    r"(.*\W)?(jsonrpc|action|op|encoding|format|lang|language|locale|next|redirect|submit"
+    r"|title|subject|description|text|content|body)\W*|xmlns.*",
+    re.IGNORECASE,
 )
-"""The last words of the names of a protocol's own fields, and of those for ordinary texts."""
+"""The names of a protocol's own fields, and of those for ordinary texts."""
+_HARMLESS_ENDINGS = frozenset({"method", "id", "name", "version", "type", "url", "to", "with"})
 _ROUTE_OF_LOGIN = re.compile(r"log.?[io]n|sign.?in|auth|session|token|rpc", re.I)
 _ROUTE = re.compile(r"api|v\d+|json|new|create|local|.*\.(php|json|cgi|aspx?)|", re.I)
 
@@ -64,9 +65,9 @@ class Evidence:
 
     def is_login(self, exchange: Exchange) -> bool:
         """Return whether a request answers a page that asks for a password, or begins a session."""
-        return self._follows_question(exchange) or self._opens_session(exchange)
+        return self.follows_question(exchange) or self._opens_session(exchange)
 
-    def _follows_question(self, exchange: Exchange) -> bool:
+    def follows_question(self, exchange: Exchange) -> bool:
         """Return whether a request is the first change after a page that asks for a password.
 
         Another try at the same address counts, too.
@@ -83,13 +84,13 @@ class Evidence:
     def _opens_session(self, exchange: Exchange) -> bool:
         """Return whether a later request sends a new cookie or token of this reply.
 
-        Any page may have those. So a GET must get no page, and have a query or a login's path.
+        Any page may have those. So a GET needs a query, or a login's path and no page as its reply.
         """
         is_plain_get = not (exchange.may_change_data or "?" in exchange.target)
         if exchange.is_asset or (is_plain_get and not _ROUTE_OF_LOGIN.search(exchange.path)):
             return False
         is_page = exchange.status == 200 and "text/html" in exchange.reply_header("content-type")
-        if is_page and not exchange.may_change_data:
+        if is_page and is_plain_get:
             return False
         later = {
             value for one in self._exchanges if exchange.precedes(one) for value in self.values[one]
@@ -106,11 +107,14 @@ class Evidence:
         places = (Place.BODY, Place.QUERY, Place.HEADER, Place.FILE)
         sent = [one for one in values if one.place in places and not _is_harmless(one)]
         suspects = [one for one in sent if not self._is_given(exchange, one)]
+        if not exchange.may_change_data:
+            before = Before(self._exchanges, exchange)
+            suspects = [one for one in suspects if not before.has(f"{one.name}={one.value}")]
         return [*suspects, *self._suspects_in_path(exchange, has_others=bool(suspects))]
 
-    def suspects_after_question(self, exchange: Exchange) -> list[Field]:
-        """Return what may have been typed into a page's input for a password, in any form."""
-        suspects = self.suspects_in_login(exchange) if self._follows_question(exchange) else []
+    def unseen_values(self, exchange: Exchange) -> list[Field]:
+        """Return the values of a request that may be a password, and that no reply shows."""
+        suspects = self.suspects_in_login(exchange)
         typed = (one for one in suspects if one.place in (Place.BODY, Place.QUERY))
         unseen = (one for one in typed if not self.is_shown(one.value))
         return [one for one in unseen if not _is_computed(exchange, one)]
@@ -196,4 +200,5 @@ def _is_harmless(one: Field) -> bool:
         return True
     if one.place is Place.PATH:
         return False
-    return is_user(one) or one.last_word in _HARMLESS_NAMES or one.name.startswith("xmlns")
+    is_named = one.last_word in _HARMLESS_ENDINGS or _HARMLESS_NAME.fullmatch(one.name)
+    return is_user(one) or bool(is_named)

@@ -25,9 +25,10 @@ _XML_TEXT = re.compile(
 )
 _XML_RPC_TYPES = frozenset({"value", "string", "int", "i4", "base64"})
 _PAIR = re.compile(
-    r"""(?<![\w.-])(?P<name>[\w.-]+)["']?(?:"""
+    r"""(?<![\w.-])(?P<name>(?:xmlns:)?[\w.-]+)["']?(?:"""
     r""" ?[:=] ?(?:"(?P<double>(?:[^"\\\n]|\\.)*)"|'(?P<single>[^'\n]*)')"""
-    r"""|=(?P<bare>[^\s&;"'<>]+)|: (?P<line>[^\s"'][^\r\n]*?)[ \r]*$)""",
+    r"""|=(?P<bare>(?:(?![;, ] ?[\w.-]{1,80}=)[^\r\n&<>])+)"""
+    r"""|: (?P<line>[^\s"'][^\r\n]*?)[ \r]*$)""",
     re.MULTILINE,
 )
 _URL_LOGIN = re.compile(r"://[^\s/:@]*:([^\s/]+)@")

@@ -109,12 +109,24 @@ class Passwords:
         for exchange, values in evidence.values.items():
             suspects = [one for one in values if evidence.is_own_key(exchange, one)]
             suspects += [one for one in values if one.value in known and self._may_be_secret(one)]
-            if exchange not in self._named.logins:
-                suspects += evidence.suspects_after_question(exchange)
+            is_unnamed = exchange not in self._named.logins
+            if is_unnamed and (evidence.follows_question(exchange) or self._may_log_in(exchange)):
+                suspects += evidence.unseen_values(exchange)
             self._note(exchange, suspects, is_certain=False)
         if not self._has_login():
             for exchange, one in evidence.suspects_without_login():
                 self._note(exchange, [one], is_certain=False)
+
+    def _may_log_in(self, exchange: Exchange) -> bool:
+        """Return whether a request may be a login that shows no sign of that.
+
+        An application can attach a login to a session that it has begun earlier.
+        """
+        if self._saved is None or "authorization" in exchange.headers:
+            return False
+        write = self._saved.write
+        has_login = any(one.precedes(write) for one in self.logins)
+        return exchange.may_change_data and exchange.precedes(write) and not has_login
 
     def _may_be_secret(self, one: Field) -> bool:
         return not (_is_ordinary(one.value) or is_user(one) or self._evidence.is_shown(one.value))
@@ -144,7 +156,8 @@ class Passwords:
         parts = {part.value for part in values_in(one) if self.is_password(part)}
         if one.name == "referer":
             parts.update(set(self.private).intersection(map(unquote, one.value.split("/"))))
-        for password in sorted(parts.union(self._distinct)):
+        certain = (value for value in self.private if self._sendings[value].is_certain)
+        for password in sorted(parts.union(self._distinct, () if is_user(one) else certain)):
             spellings = _spellings(password, is_in_url=one.place in (Place.PATH, Place.QUERY))
             found = {text: encoding for text, encoding in spellings.items() if text in one.value}
             if password in parts and not found:
@@ -153,7 +166,8 @@ class Passwords:
                 pattern = re.escape(text)
                 if password not in self._distinct:
                     pattern = rf"(?<![^\W_]){pattern}(?![^\W_])"
-                yield pattern, password, encoding
+                if re.search(pattern, one.value):
+                    yield pattern, password, encoding
 
     @property
     def _distinct(self) -> list[str]:
