@@ -1,5 +1,7 @@
 """The way of an id, the cause of its loss, and the pace of the writes through an application."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from straybit.causes.kinds import CauseKind
@@ -18,13 +20,23 @@ from straybit.chaos.history.records import ProbeResult, ProbeRound, WriteTrace
 from straybit.chaos.history.survey import NodeRole, NodeSurvey, StoreSurvey
 from straybit.chaos.history.visitor import APPLICATION
 from straybit.chaos.workload.connections.backlog import MAX_BACKLOG_S, Backlog
+from straybit.chaos.workload.values import make_key, value_of
 from straybit.report.console.harm import summarize_harm
 from straybit.targets.compose.description.copy_key import may_have_writes
 from straybit.targets.compose.description.description import KEY, Description, description_in
 from straybit.targets.compose.evidence.caller_advice import explain_caller
 from straybit.targets.compose.evidence.remedies import explain_history
+from straybit.targets.compose.network.traffic import TEST
 from straybit.targets.compose.writes.causes import LostWrites
-from straybit.targets.compose.writes.way import FileRole, Holder, Hop, KeptFile, Way, without_logs
+from straybit.targets.compose.writes.way import (
+    FileRole,
+    Holder,
+    Hop,
+    KeptFile,
+    Way,
+    find_carrying_links,
+    without_logs,
+)
 from straybit_faults.disk.private.protocol import FileLoss
 
 from ...chaos.histories import outage_history, outage_period, probe
@@ -141,6 +153,14 @@ def test_a_leader_is_only_named_if_the_store_has_one(roles, remedy):
     nodes = {f"db{number}": NodeSurvey(role=NodeRole(role)) for number, role in enumerate(roles)}
     history = outage_history(surveys=[StoreSurvey(name="db", nodes=nodes)])
     assert explain_caller(history, APPLICATION).remedy.text.endswith(remedy)
+
+
+def test_a_link_carries_a_write_in_any_protocol():
+    """A broker need not be known. What the test itself sends is left out."""
+    id = value_of(make_key(1, 1))
+    sent = {"worker:broker": id, "cron:broker": b"ping", f"{TEST}:web": id}
+    events = [SimpleNamespace(proxy=link, data=data) for link, data in sent.items()]
+    assert find_carrying_links(events) == {("worker", "broker")}
 
 
 def test_a_folder_stands_for_those_below_it():

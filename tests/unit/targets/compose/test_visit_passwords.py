@@ -91,6 +91,7 @@ def test_a_secret_in_the_write_becomes_a_variable(keys):
         ("POST /rein/ann/sesame", {}),
         ("GET /login/ann/sesame", {}),
         ("GET /rein?u=ann&k=sesame", {}),
+        ("GET /rein?sesame", {}),
     ],
 )
 def test_a_login_is_known_by_its_session(line, keys):

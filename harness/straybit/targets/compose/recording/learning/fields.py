@@ -115,6 +115,11 @@ def _rewrite_target(target: str, translate: Translate) -> str:
     for pair in query.split("&"):
         name, equals, value = pair.partition("=")
         text = unquote_plus(value)
+        if name and not equals:
+            text = unquote_plus(name)
+            template = translate(Field(Place.QUERY, "", text))
+            pairs.append(literal(name) if template == literal(text) else _escaped(template))
+            continue
         if text.startswith("/") and "route" in name:  # as in `?rest_route=/posts/7`
             template = _rewrite_path(text, translate)
         else:

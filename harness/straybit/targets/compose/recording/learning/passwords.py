@@ -218,7 +218,7 @@ class Passwords:
         if is_positional(one):
             arguments = list(filter(is_positional, values))
             return f"argument {arguments.index(one) + 1} of {request}"
-        return f"`{one.name}` in {request}"
+        return f"`{one.name}` in {request}" if one.name else f"the query of {request}"
 
 
 def _is_ordinary(text: str) -> bool:
