@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import socket
 import sys
 from contextlib import closing
 
@@ -181,3 +182,20 @@ def test_a_side_door_refuses_a_browser(proxy, original, copy, client, header):
     door = f"http://{proxy.open_side_door(original.server_port)}"
     assert client.get(door, headers=header).status_code == 403
     assert copy.connection_count == 0
+
+
+def test_a_stream_that_its_client_has_left_ends_with_the_proxy():
+    """It is recorded, and no task of it remains for asyncio to complain about."""
+    with socket.create_server(("127.0.0.1", 0)) as copy:
+        proxy = RecordingProxy({8000: copy.getsockname()})
+        with closing(http.client.HTTPConnection(proxy.address)) as client:
+            client.request("GET", "http://localhost:8000/events")
+            stream, _ = copy.accept()
+            stream.recv(4096)
+            stream.sendall(b"HTTP/1.1 200 OK\r\n\r\ndata: 1\n")
+            with client.getresponse() as reply:
+                reply.readline()
+        send(proxy, "GET", proxy.start_page)  # by now, the proxy has seen the client leave
+        with stream:
+            proxy.close()
+    assert [one.reply for one in proxy.recording().exchanges] == [b"data: 1\n"]

@@ -25,6 +25,20 @@ def test_a_token_comes_from_the_login():
     assert visit.read[0].headers == {"authorization": "Bearer {{token}}"}
 
 
+def test_a_hidden_field_comes_from_its_form():
+    """An earlier page mentions the same revision, and may still do so after the next write."""
+    revision = "b77ce92166e2e886222d08fbc263d0a1f0220ab4"
+    visit = first(
+        ("GET /", {"reply": f'<a href="/commit/{revision}">'}),
+        ("GET /form", {"reply": f'<input name="parent" value="{revision}">'}),
+        *note(body=f"text=milk&parent={revision}"),
+    ).visit
+    assert (visit.write[0].send, visit.write[0].take) == (
+        "GET /form",
+        {"parent": Take(field="parent")},
+    )
+
+
 def test_only_the_new_id_in_a_path_is_taken():
     """The project has the same number by chance."""
     visit = first(

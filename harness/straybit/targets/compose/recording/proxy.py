@@ -154,6 +154,11 @@ class RecordingProxy:
 
     async def _shut_down(self) -> None:
         await asyncio.gather(*(runner.cleanup() for runner in self._runners))
+        # aiohttp forgets a handler whose client has left, and it may still wait for the copy.
+        handlers = asyncio.all_tasks() - {asyncio.current_task()}
+        for handler in handlers:
+            handler.cancel()
+        await asyncio.gather(*handlers, return_exceptions=True)
         await self._client.close()
 
     # -- where a request goes ----------------------------------------------------------------------

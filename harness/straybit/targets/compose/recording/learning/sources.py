@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 from straybit.quoting.patterns import looks_random
@@ -47,12 +47,26 @@ class Sources:
         """Return the earlier reply that gave a request's value, if that may differ in a replay."""
         if not field.value or len(field.value) > MAX_VALUE_LENGTH:
             return None
+        sources = self._find_all(request, field)
+        likeliest = next(sources, None)
+        if likeliest and field.name and self._is_mere_mention(likeliest):
+            return next((one for one in sources if one.take.field == field.name), likeliest)
+        return likeliest
+
+    def _find_all(self, request: Exchange, field: Field) -> Iterator[Source]:
         is_in_header = field.place in (Place.HEADER, Place.COOKIE)
         for exchange in self._candidates(request, field):
             take = self._finder(exchange).find_value(field)
             if take and self._may_change(field, exchange, take):
-                return Source(exchange, take, is_token(field), is_in_header)
-        return None
+                yield Source(exchange, take, is_token(field), is_in_header)
+
+    def _is_mere_mention(self, source: Source) -> bool:
+        """Return whether a value is only in the text of a page, so that a form is a better source.
+
+        A page may go on showing an old value, such as a revision, but the form has the current one.
+        """
+        is_page = source.exchange not in self._story.changes
+        return is_page and bool(source.take.pattern) and not source.is_token
 
     def find_link(self, request: Exchange) -> Source | None:
         """Return the earlier reply that gave a request's whole URL, if the server generated it."""
