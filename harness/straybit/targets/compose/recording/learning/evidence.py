@@ -44,12 +44,12 @@ _ROUTE = re.compile(r"api|v\d+|json|new|create|local|.*\.(php|json|cgi|aspx?)|",
 
 
 def is_positional(one: Field) -> bool:
-    """Return whether a value is an argument that has no name, as in XML-RPC."""
+    """Return whether a value in an HTTP request is an argument without a name, as in XML-RPC."""
     return one.place is Place.BODY and one.name in _POSITIONAL
 
 
 class Evidence:
-    """Tells from what the application did which values of a recording may be passwords."""
+    """Infers from an application's replies which values in recorded requests may be passwords."""
 
     def __init__(self, recording: Recording) -> None:
         self._exchanges = recording.exchanges
@@ -58,13 +58,13 @@ class Evidence:
         """The values that each request has sent."""
 
     def is_shown(self, text: str) -> bool:
-        """Return whether any reply has a text."""
+        """Return whether any recorded HTTP reply contains a given text."""
         return any(has_word(one.text, text) for one in self._exchanges)
 
     # -- a login -----------------------------------------------------------------------------------
 
     def is_login(self, exchange: Exchange) -> bool:
-        """Return whether a request answers a page that asks for a password, or begins a session."""
+        """Return whether an HTTP request submits a page's password form, or begins a session."""
         return self.follows_question(exchange) or self._opens_session(exchange)
 
     def follows_question(self, exchange: Exchange) -> bool:
@@ -102,7 +102,7 @@ class Evidence:
         return not cookies.isdisjoint(new) or any(map(finder.find_value, tokens))
 
     def suspects_in_login(self, exchange: Exchange) -> list[Field]:
-        """Return the values of a login that may be its password."""
+        """Return the values in a recorded login request that may be its password."""
         values = self.values[exchange]
         places = (Place.BODY, Place.QUERY, Place.HEADER, Place.FILE)
         sent = [one for one in values if one.place in places and not _is_harmless(one)]
@@ -120,7 +120,10 @@ class Evidence:
         return [one for one in unseen if not _is_computed(exchange, one)]
 
     def _suspects_in_path(self, exchange: Exchange, *, has_others: bool) -> Iterator[Field]:
-        """Yield the segments after one such as `login`, or else all if nothing else was sent."""
+        """Yield the segments of a login request's URL path that may be a password.
+
+        They are those after a segment such as `login`, or else all if nothing else was sent.
+        """
         if Before(self._exchanges, exchange).is_in_pages(exchange.path):
             return
         segments = [one for one in self.values[exchange] if one.place is Place.PATH]
@@ -131,7 +134,7 @@ class Evidence:
                     yield one
 
     def _is_given(self, exchange: Exchange, one: Field) -> bool:
-        """Return whether the application has told the client to send a value."""
+        """Return whether a value in an HTTP request came from one of the earlier replies."""
         before = Before(self._exchanges, exchange)
         if looks_random(one.value) or len(one.value) >= 16:
             return before.has(one.value) or one.value in before.cookies
@@ -142,7 +145,7 @@ class Evidence:
     # -- no login ----------------------------------------------------------------------------------
 
     def suspects_without_login(self) -> Iterator[tuple[Exchange, Field]]:
-        """Yield the values with which single requests may prove who sends them."""
+        """Yield the recorded values that may authenticate single requests, if there is no login."""
         by_request = {(one.method, one.path): self.values[one] for one in self._exchanges}
         counts = Counter(value for values in by_request.values() for value in _texts_of(values))
         for exchange, values in self.values.items():
@@ -165,7 +168,7 @@ class Evidence:
         return (is_repeated or _looks_like_key(one.value)) and not self.is_shown(one.value)
 
     def is_own_key(self, exchange: Exchange, one: Field) -> bool:
-        """Return whether a header or a cookie has a generated value that no reply has given."""
+        """Return whether a header or a cookie has a key-like value that no reply has given."""
         if one.place not in (Place.HEADER, Place.COOKIE) or not _looks_like_key(one.value):
             return False
         if _is_harmless(one) or is_signature(exchange, one) or self.is_shown(one.value):

@@ -37,12 +37,15 @@ _GRAPHQL = re.compile(r"(mutation|query)\b[^{}]*\{")
 
 
 def values_of(exchange: Exchange) -> list[Field]:
-    """Return the values that a request has sent, with each document taken apart."""
+    """Return the values that an HTTP request has sent, with nested JSON or XML taken apart."""
     return [value for field in fields_of(exchange) for value in values_in(field)]
 
 
 def values_in(field: Field, depth: int = MAX_DEPTH) -> Iterator[Field]:
-    """Yield the values of a document. Of any other text, yield itself and its named parts."""
+    """Yield the values nested in a request's field, such as the members of a JSON document.
+
+    For any other text, yield the field itself and its named parts.
+    """
     text = field.value.strip()
     if not depth or field.place is Place.PATH or len(text) > MAX_LENGTH:
         yield field
@@ -89,7 +92,7 @@ def _pairs_in(text: str) -> Iterator[tuple[str, str]]:
 
 
 def decode_base64(text: str) -> Iterator[str]:
-    """Yield the text in each part of a text that may be base64."""
+    """Yield the decoded form of each part of a text that may be base64."""
     for run in _BASE64.findall(text):
         with suppress(ValueError):
             yield base64.urlsafe_b64decode(run + "==").decode(errors="ignore")

@@ -32,7 +32,7 @@ from straybit_faults.visit.templates import ENCODINGS
 
 @dataclass(frozen=True)
 class Saved:
-    """The `text` that a visit is about, and the request that has first sent it."""
+    """The `text` that the user has saved in a recording, and the request that first sent it."""
 
     write: Exchange
     text: str
@@ -40,7 +40,10 @@ class Saved:
 
 @dataclass(frozen=True)
 class _Sending:
-    """Where a password was first sent. One that `is_certain` has a name that says so."""
+    """The recorded HTTP request and field in which a password was first sent.
+
+    It `is_certain` to be a password if the field's name says so.
+    """
 
     exchange: Exchange
     field: Field
@@ -48,9 +51,10 @@ class _Sending:
 
 
 class Passwords:
-    """The passwords that were sent, in whatever request.
+    """Finds the passwords in all recorded HTTP requests, so that no saved file contains one.
 
-    `variables` are the user's own. Without `saved`, any request may be the login.
+    `variables` are the user's own environment variables. Without `saved`, any request may be the
+    login.
     """
 
     def __init__(
@@ -82,7 +86,10 @@ class Passwords:
                 self._sendings.setdefault(one.value, _Sending(exchange, one, is_certain))
 
     def _find_unnamed_logins(self) -> list[Exchange]:
-        """Note what may be a password in each login, and return the tries at the first of them."""
+        """Find the recorded logins whose password field has no telling name; note their secrets.
+
+        Return the requests that go to the URL of the first such login.
+        """
         evidence, saved = self._evidence, self._saved
         earlier = [one for one in self._exchanges if not saved or one.precedes(saved.write)]
         named = (one for one in earlier if one in self._named.logins)
@@ -104,7 +111,10 @@ class Passwords:
         return [one for one in logins if one.path == logins[0].path]
 
     def _find_others(self, known: set[str]) -> None:
-        """Note what may be a password outside a login. `known` are the user's other secrets."""
+        """Note the values outside a login request that may be passwords.
+
+        `known` are the user's other secrets.
+        """
         evidence = self._evidence
         for exchange, values in evidence.values.items():
             suspects = [one for one in values if evidence.is_own_key(exchange, one)]
@@ -145,13 +155,13 @@ class Passwords:
     # -- taking them out ---------------------------------------------------------------------------
 
     def is_password(self, one: Field) -> bool:
-        """Return whether the whole value of a field is a password."""
+        """Return whether the whole value of a field in an HTTP request is a password."""
         return one in self._fields or (one.value in self.private and not is_user(one))
 
     def inside(self, exchange: Exchange, one: Field) -> Iterator[tuple[str, str, str]]:
-        """Yield a pattern for each password in a field's value, the password, and its encoding.
+        """Yield a regex for each password inside a request's field, the password, and its encoding.
 
-        Raises RecordingError if a visit cannot write it as the field has it.
+        Raises RecordingError if a replay cannot encode it as the field does.
         """
         parts = {part.value for part in values_in(one) if self.is_password(part)}
         if one.name == "referer":
@@ -174,12 +184,12 @@ class Passwords:
         return [value for value in self.private if len(value) >= MIN_DISTINCT_LENGTH]
 
     def is_revealed_by(self, text: str) -> bool:
-        """Return whether a text has a password, however that is encoded."""
+        """Return whether a text contains a password of the recording, in any known encoding."""
         forms = {*self._distinct, *(one.encode().hex() for one in self._distinct)}
         return any(form in decoded for decoded in _decodings(text) for form in forms)
 
     def refuse_leak(self, exchange: Exchange, texts: Iterable[str]) -> None:
-        """Raise RecordingError if what a visit has for a request still has a password."""
+        """Raise RecordingError if the texts to be saved for a request still contain a password."""
         if any(map(self.is_revealed_by, texts)):
             raise self._refusal(exchange)
 
@@ -192,7 +202,7 @@ class Passwords:
     # -- talking about them ------------------------------------------------------------------------
 
     def describe(self, exchange: Exchange) -> str:
-        """Return a request's method and path, without any password."""
+        """Return a recorded HTTP request's method and path, with any password masked."""
         segments = exchange.path.split("/")
         texts = (MASK if self._is_in_segment(unquote(one)) else one for one in segments)
         return f"{exchange.method} {'/'.join(texts)}"
@@ -204,11 +214,11 @@ class Passwords:
         return is_found or has_parts or any(value in text for value in long)
 
     def kind_of(self, password: str) -> str:
-        """Return the word for a password in the name of its variable."""
+        """Return `PASSWORD` or `SECRET`, to name the environment variable of a recorded secret."""
         return "PASSWORD" if self._sendings[password].is_certain else "SECRET"
 
     def origin_of(self, password: str) -> str:
-        """Return where a password was first sent, so that the user can tell which it is."""
+        """Describe the request and field that first sent a password, for the user to recognise."""
         sending = self._sendings[password]
         one, request = sending.field, self.describe(sending.exchange)
         values = self._evidence.values[sending.exchange]
@@ -226,9 +236,9 @@ def _is_ordinary(text: str) -> bool:
 
 
 def _spellings(password: str, *, is_in_url: bool) -> dict[str, str]:
-    """Return the ways in which a value may have a password, each with a visit's encoding for it.
+    """Return the spellings that a password may have in a request, each with its encoding's name.
 
-    In an address, a visit can apply no encoding but that of the address itself.
+    In a URL, a replay can apply no encoding but that of the URL itself.
     """
     if is_in_url:
         return {password: ""}
@@ -244,7 +254,7 @@ def _spellings(password: str, *, is_in_url: bool) -> dict[str, str]:
 
 
 def _decodings(text: str) -> set[str]:
-    """Return a text, and what it becomes if its escapes are undone several times."""
+    """Return a text, and each form that it takes as nested escapes and encodings are undone."""
     texts = latest = {text}
     for _ in range(MAX_DEPTH):
         latest = {decoded for one in latest for decoded in _decode_once(one)} - texts
