@@ -115,7 +115,7 @@ class LimitWatch:
         self._other_limits: list[Callable[[], Iterable[str]]] = []
 
     def watch_also(self, find_reached: Callable[[], Iterable[str]]) -> None:
-        """Watch further limits, with a function that has a sentence for each that is reached."""
+        """Also watch other resource limits, given a function that describes those now reached."""
         self._other_limits.append(find_reached)
 
     def reached(self, since: float) -> list[str]:

@@ -61,7 +61,10 @@ class VisitorReplayer:
         return self._call("read", id, written).text
 
     def open_pages(self) -> list[int]:
-        """Request the visit's `pages`, and return those whose old text writes have displaced."""
+        """Request a recorded visit's web pages; return the index of each that new writes filled.
+
+        On such a page, straybit's writes have pushed the expected old text off a list.
+        """
         return self._call("open_pages").displaced
 
     def close(self) -> None:

@@ -93,7 +93,10 @@ class Replaying(Protocol):
         """Read a stored id back by replaying recorded `read` requests; return the last reply."""
 
     def open_pages(self) -> list[int]:
-        """Send the requests of `pages`, and return those whose old text writes have displaced."""
+        """Request a recorded visit's web pages; return the index of each that new writes filled.
+
+        On such a page, straybit's writes have pushed the expected old text off a list.
+        """
 
 
 class VisitClient(ApplicationClient):
@@ -157,7 +160,10 @@ class VisitClient(ApplicationClient):
             self._displaced.update(self._replayer.open_pages())
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a sentence for each page that could not always be checked for its old text."""
+        """Yield a sentence for each web page whose old text straybit's writes have displaced.
+
+        Such a page of a recorded visit could not always be checked.
+        """
         for index in sorted(self._displaced):
             yield (
                 f"The old text of {self.file.name_request('pages', index)}: straybit's writes have "

@@ -66,7 +66,10 @@ class IdTracker:
     # -- the traffic -------------------------------------------------------------------------------
 
     def record(self, *, between_services: bool = False) -> None:
-        """Record the services' network traffic to the stores from now on, and perhaps all other."""
+        """Record the services' network traffic to the stores from now on.
+
+        With `between_services`, also record their traffic to each other.
+        """
         if isinstance(self._services.proxies, Attachment):
             stores = self._store_services
             for link in self._links.server.proxies():

@@ -82,9 +82,10 @@ class Evidence:
         return answer is exchange or is_retry
 
     def _opens_session(self, exchange: Exchange) -> bool:
-        """Return whether a later request sends a new cookie or token of this reply.
+        """Return whether an HTTP reply begins a session: later requests send its cookie or token.
 
-        Any page may have those. So a GET needs a query, or a login's path and no page as its reply.
+        Any web page may set those. So a GET only counts if it has a query, or if it has a path like
+        that of a login and returns no page.
         """
         is_plain_get = not (exchange.may_change_data or "?" in exchange.target)
         if exchange.is_asset or (is_plain_get and not _ROUTE_OF_LOGIN.search(exchange.path)):

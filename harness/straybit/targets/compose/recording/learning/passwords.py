@@ -128,7 +128,7 @@ class Passwords:
                 self._note(exchange, [one], is_certain=False)
 
     def _may_log_in(self, exchange: Exchange) -> bool:
-        """Return whether a request may be a login that shows no sign of that.
+        """Return whether a recorded HTTP request may be a login, although nothing shows that.
 
         An application can attach a login to a session that it has begun earlier.
         """

@@ -61,9 +61,10 @@ class Sources:
                 yield Source(exchange, take, is_token(field), is_in_header)
 
     def _is_mere_mention(self, source: Source) -> bool:
-        """Return whether a value is only in the text of a page, so that a form is a better source.
+        """Return whether an earlier reply only mentions a request's value in its page's text.
 
-        A page may go on showing an old value, such as a revision, but the form has the current one.
+        A form is then a better source. A page may go on showing an old value, such as a revision,
+        but the form has the current one.
         """
         is_page = source.exchange not in self._story.changes
         return is_page and bool(source.take.pattern) and not source.is_token
