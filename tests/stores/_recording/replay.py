@@ -29,6 +29,8 @@ from straybit_faults.flip import Flip
 from .context import Context
 from .printout import print_test
 
+_APPLICATION = "recorded"
+"""Each recording is of a compose application. Its name appears in no printout."""
 _PASSED_DEADLINE = SimpleNamespace(has_passed=lambda _: True)
 
 
@@ -65,7 +67,7 @@ def _report(trials: Trials) -> ReportedTest:
     ]
     return ReportedTest(
         test=trials.id,
-        about={"defended": OWN_DEFENCES},
+        about={"defended": OWN_DEFENCES, "application": _APPLICATION},
         trials=tuple(trial.record for trial in trials.made),
         accounts=list_accounts(trials),
         histories=tuple(trials.histories),
