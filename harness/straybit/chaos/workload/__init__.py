@@ -1,1 +1,1 @@
-"""Clients, the load they put on a system, and the ledger of what they wrote."""
+"""The clients that put a system under load, and the log of their requests."""

@@ -1,8 +1,8 @@
 """The writes of a storm's earlier rounds, which later faults must not harm either.
 
-Reading all of them after each round would take quadratic time. So each round reads a sample,
-and only the last one reads all. That may be a million, so it goes through them part by part,
-and hands its audit only those that look wrong.
+Reading all of them after each round would take quadratic time. So each round reads a sample, and
+only the last one reads all. There may be a million, so it reads them in batches, and passes only
+those that look wrong to its final check.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from straybit.chaos.history.packing import pack, unpack
 T = TypeVar("T")
 
 WRITES_PER_PART = 10_000
-"""How many archived writes the last round reads at a time.
+"""How many archived writes a storm's last round reads at a time.
 
-It stops for an audit if as many look wrong.
+Once that many look wrong, it stops to check those.
 """
 
 
@@ -57,9 +57,9 @@ class Archive:
     def sweep(
         self, find_suspects: Callable[[Sequence[Operation]], Collection[str]]
     ) -> list[Operation]:
-        """Check a storm's archived writes in batches, and return those of keys that look wrong.
+        """Check a storm's archived writes in batches, and return the writes that look wrong.
 
-        `find_suspects` reads one batch back, and returns those keys.
+        `find_suspects` reads one batch back, and returns the keys that look wrong.
         """
         suspects: list[Operation] = []
         while self._unread and len(suspects) < WRITES_PER_PART:

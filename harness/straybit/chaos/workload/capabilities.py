@@ -1,4 +1,4 @@
-"""What a workload may offer to one kind of fault or probe.
+"""The optional interfaces that a workload implements for one kind of fault or probe.
 
 A caller selects them with `among`, and never asks which workload it has.
 `MemberFollower` and `LogOutrunner` are in `once/`, beside what they return.
@@ -39,7 +39,7 @@ class ValueWriter(Capability):
         """
 
     def write_for_flip(self) -> None:
-        """Write new values, so that a pending flip gets a message to change."""
+        """Write new values to a store, so that a pending flip gets a message to corrupt."""
         self.write_now()
 
 
@@ -80,14 +80,17 @@ class TrafficProbe(Capability):
 
     @abstractmethod
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[Problem]:
-        """Return a problem for each node that worked before a fault, and fails or lags `since`."""
+        """Return a problem for each node that worked before a fault, and now fails or lags.
+
+        Only the requests that ended after the time `since` count.
+        """
 
     @abstractmethod
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
         """Return the kinds of background request that must succeed for a recovery to count.
 
-        Each comes with its nodes. Unless the cluster `is_whole`, a node may lack its peers, so a
-        success through any one node is enough.
+        Each kind comes with the nodes that must take it. If `is_whole` is false, a node may lack
+        its peers, so a success through any one node is enough.
         """
 
 
@@ -103,16 +106,19 @@ class SpotChecker(Capability):
 
     @abstractmethod
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """Return a function that tells whether a store's surviving nodes have caught up."""
+        """Return a function that tells whether a store's surviving nodes are done replicating."""
 
     @abstractmethod
     def find_new_harm(self) -> Iterable[str]:
         """Read the workload's data outside a trial, and describe harm that no trial has found."""
 
     def is_gone(self) -> bool:
-        """Return whether every node says that the workload's topic or the like no longer exists."""
+        """Return whether every node says that the place of the workload's data no longer exists.
+
+        An example is a broker's topic.
+        """
         return False
 
     def is_lost_everywhere(self, before: float) -> bool:
-        """Return whether all nodes answer, and lack a write that was acknowledged `before`."""
+        """Return whether all nodes answer, and lack a write acknowledged before a given time."""
         return self.is_gone()

@@ -29,7 +29,7 @@ class ChangedBodies(msgspec.Struct, frozen=True):
 def find_changed_bodies(flips: Iterable[Flip], direction: Direction) -> ChangedBodies:
     """Find, among a trial's flips, those that corrupt S3 bodies as a faulty balancer would.
 
-    They must be recognized, since a command that replays the trial lists only its flips.
+    A command that replays the trial lists only its flips, so they must be recognized from those.
     """
     expected = {"message": "request", "identity": S3_UPLOAD, "field": "body"}
     if direction is Direction.DOWN:

@@ -16,7 +16,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 def find_stores(
     clients: Store, groups: Groups, clock: WorkloadClock, *, rename: Callable[[str], str] = str
 ) -> list[Store]:
-    """Find out by test writes which separate stores, replicas and shards some nodes form.
+    """Write test data to find out which nodes form a store, and which are replicas or shards.
 
     Return those stores. Raises TargetError if one does not work.
 

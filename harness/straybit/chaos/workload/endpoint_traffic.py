@@ -21,7 +21,7 @@ from straybit_faults.flip import FieldAim, Flip
 
 QUICK_STEPS = 16
 STEP_INTERVAL_S = 0.5
-"""The pause between later steps of the uploads, while a trial waits for another message."""
+"""The pause between later batches of uploads, while a trial waits for another message."""
 
 
 def plan_uploads(
@@ -35,7 +35,7 @@ def plan_uploads(
 ) -> str:
     """Add S3 uploads through a service to a trial's traffic, so that its flips can hit them.
 
-    If there are flips, first try each kind of upload without them, and return what went wrong.
+    If there are flips, first try each kind of upload without a fault, and return what went wrong.
     """
     prefix = f"t{next(backend.serials):05}"
     seed = seed_of(backend)

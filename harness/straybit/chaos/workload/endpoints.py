@@ -276,7 +276,7 @@ class S3Endpoints:
         self._with_bucket.clear()
 
     def key_space(self, service: str, checksum: str, *, prefix: str, seed: int) -> KeySpace:
-        """Return a new prefix of object keys, with its clients, for uploads to an S3 service.
+        """Return a `KeySpace` with new object keys, and the clients to upload them to a service.
 
         A probe must have created the bucket.
         """
@@ -296,7 +296,7 @@ class S3Endpoints:
         )
 
     def rehearsal(self, service: str, checksum: str) -> KeySpace:
-        """Return separate object keys and S3 connections for trying uploads without a fault."""
+        """Return separate S3 object keys and connections, to try uploads without a fault."""
         s3 = self._shared_client(service, checksum, is_aside=True)
         prefix = f"unchanged-{next(self._rehearsals)}"
         return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)

@@ -27,9 +27,9 @@ LARGE_BYTES = 300_000
 """Size of a large object: several buffers of 64 KiB, but below nginx's default limit of 1 MiB."""
 
 AIMED_STEPS = 8
-"""How many steps choose keys that the fault's rate will hit.
+"""How many batches use only keys that a fault with a `rate` will hit.
 
-Later steps use any keys, so that the system sees the true rate.
+Later batches use any keys, so that the system sees the true rate.
 """
 
 
@@ -48,7 +48,8 @@ class KeySpace:
 
     `clients` maps each link to its client.
     `prefix` must be used only once in the life of the bucket.
-    The objects' bodies do not depend on it, so a replay flips the same bit of the same body.
+    The objects' bodies do not depend on the prefix, so a replay flips the same bit of the same
+    body.
 
     Reading an object back takes `read_count` reads in a row, and also uses the clients in `others`,
     which may lead to another store.
@@ -87,7 +88,7 @@ class KeySpace:
 class Transfer:
     """One planned S3 request: an upload of some `kind`, or a download if that is None.
 
-    `link` defaults to that of the first client in `space`.
+    `link` defaults to that of the first client in the `KeySpace`.
     """
 
     space: KeySpace
@@ -135,7 +136,8 @@ def every_kind(space: KeySpace, server_count: int) -> Iterator[Transfer]:
 class BalancerAim:
     """Which S3 bodies a simulated faulty balancer corrupts, and how to reach its servers.
 
-    There is one server for each link, or `min_servers`, since replicas may share a link.
+    The balancer has one server for each link, but at least `min_servers`: replicas may share a
+    link.
     If an object's key decides the server instead, `server_of` returns the number of a key's server.
     """
 
@@ -182,8 +184,8 @@ def through_balancer(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
     """Plan the S3 requests that test a faulty balancer, before its fault and during it.
 
     Return the uploads to send before the fault, and the batches of requests to send during it.
-    Each kind of upload is first sent intact, since rejecting a corrupted one proves nothing if that
-    is rejected, too.
+    Each kind of upload is first sent intact. If the server rejects even that, its rejection of a
+    corrupted upload proves nothing.
     """
     rehearsal, special = _special_uploads(space, aim) if Direction.UP in aim.changed else ([], [])
     stored = []

@@ -1,4 +1,4 @@
-"""The one probe of a store: whether a kind of operation works where it has to."""
+"""A probe of whether a kind of operation works on those nodes of a store that must take it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Attempt:
 Send = Callable[[Sequence[str]], Iterable[Attempt]]
 """A function that tries an operation through the given nodes, and returns the attempts.
 
-It may return those of the steady traffic, and send nothing.
+It may return the attempts of the background traffic instead, and send nothing.
 """
 
 
@@ -43,9 +43,9 @@ class Duty:
     _: KW_ONLY
     required: Sequence[str] = ()
     max_failures: int = 1
-    """How many failures of a node are too many to be chance."""
+    """After how many failed attempts through each node the probe gives up."""
     noun: str = ""
-    """What messages call the operation, if its kind does not say enough."""
+    """The name of the operation in error messages, if its kind is not specific enough."""
     store: str = ""
 
 
@@ -65,7 +65,11 @@ class KindProbe:
 
     @property
     def problems(self) -> list[Problem]:
-        """A problem for each node, or for the store, where the probed request wrongly fails."""
+        """The problems that this probe of one kind of request has found.
+
+        There is one for the store if no node takes the request, or else one for each required node
+        that does not.
+        """
         kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)
         failure = partial(Problem, ProblemKind.FAILED_REQUEST, store=self._duty.store)

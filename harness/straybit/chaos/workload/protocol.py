@@ -65,7 +65,7 @@ class Conditions:
     """The limits and callbacks that control a workload's background requests."""
 
     must_wait: Callable[[], bool] = lambda: False
-    """A function that says whether a request could take a fault meant for another one."""
+    """A function that says whether to hold requests back, since one could trigger a flip."""
     has_fault: Callable[[], bool] = lambda: False
     is_resting: Callable[[], bool] = lambda: False
     """A function that says whether more work would only slow down the recovery's probes."""
@@ -124,7 +124,7 @@ class Owed:
     needs_time: bool = True
     """Whether the next pass should come after a pause, and not at once."""
     shown_at: float | None = None
-    """When the data had been shown, if the pass went on to confirm it."""
+    """When the nodes had returned the data, if further reads then confirmed it."""
 
 
 class Workload(ABC):
@@ -170,7 +170,7 @@ class Workload(ABC):
         """
 
     def resumed(self) -> Self | None:
-        """Return a workload that reuses this one's intact data, for a system already broken.
+        """Return a workload that keeps this one's intact data, for a trial on a broken system.
 
         Return None if this kind of workload cannot do that.
         """
@@ -187,10 +187,10 @@ class Workload(ABC):
         """Send the workload's requests in the background, until `pacer` is closed."""
 
     def stop(self) -> None:  # noqa: B027 - optional
-        """Stop the background work that the final read-back still needed, such as consumers."""
+        """Stop the workload's background work, such as consumers, once its data is read back."""
 
     def is_within_limits(self, write_count: int, max_writes: int) -> bool:
-        """Return whether a workload may keep writing, given its limit and the store's quota.
+        """Return whether a workload is still below its limit of writes and the store's quota.
 
         If not, record the reason for the report.
         """
@@ -205,16 +205,15 @@ class Workload(ABC):
     # -- after them --------------------------------------------------------------------------------
 
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the kinds of request that a store must take again once all probes pass.
+        """Return the kinds of request that must work on a store as the last step of a recovery.
 
-        A successful background request of the workload also proves that, if it began at
-        `shown_since` or later.
+        A successful background request counts as proof, if it began at `shown_since` or later.
         """
         return ()
 
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
-        """Prepare to read a workload's data back after a recovery; decide what must exist."""
+        """Prepare to read a workload's data back after a recovery: decide which must be there."""
 
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:

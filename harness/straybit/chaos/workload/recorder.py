@@ -38,7 +38,7 @@ from straybit.quoting import gate
 
 MAX_ERROR_LENGTH = 200
 MAX_DIFFERENCES = 256
-"""The most pairs of bytes by which a body may differ from an upload and be the same object."""
+"""The most distinct byte changes for which a body still counts as a corrupted upload."""
 
 _EVENTS = itertools.count(1)
 
@@ -101,7 +101,10 @@ class OperationLog:
             )
 
     def new_repeats(self, node: str, counts: Mapping[str, int]) -> dict[str, int]:
-        """Return the keys that one read showed more than once, and more often than before."""
+        """Return the count of each key that a read through a node has newly shown as duplicated.
+
+        That is a key which the read showed more than once, and more often than earlier reads did.
+        """
         with self._lock:
             repeats = {}
             for key in self._written.intersection(counts):
@@ -153,7 +156,7 @@ class Recorder:
         return replace(self, stage=stage)
 
     def for_reading(self) -> Recorder:
-        """Return a copy of this request logger that labels its reads as one new group."""
+        """Return a copy of this request logger that marks its reads as one pass over the data."""
         return replace(self, reading=next_event())
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:

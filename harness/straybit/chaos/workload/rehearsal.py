@@ -14,7 +14,7 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class ShownValues(NamedTuple):
-    """A new value that each node returned from its own replica in a test write, and any error."""
+    """The result of a test write: a new value that each node's replica returned, or an error."""
 
     by_node: Mapping[str, bytes]
     problem: str = ""

@@ -45,7 +45,7 @@ class ClientTap:
         """The routes for reading back, by service."""
         self._now = now
         self._failed_uploads: dict[str, bytes] = {}
-        """The last body of each path that was written, or nothing once a write has succeeded."""
+        """For each S3 path, the body of its last failed upload; empty once one has succeeded."""
         self._forgotten_until: dict[str, int] = {}
 
     def send(self, service: str, request: S3Request, send: Callable[[], Reply]) -> Reply:
@@ -74,7 +74,10 @@ class ClientTap:
         return sorted({(operation.bucket, operation.key) for operation in sent if operation.key})
 
     def forget(self, paths: Iterable[str]) -> None:
-        """Forget the test's requests for some S3 objects, so trials ignore them until rewritten."""
+        """Make trials ignore the test's earlier requests for the given S3 objects.
+
+        They judge such an object again once the test has rewritten it.
+        """
         self._forgotten_until.update(dict.fromkeys(paths, next_event()))
 
     def read_back(

@@ -1,4 +1,4 @@
-"""What a fault of data needs to know about values that are each written once."""
+"""The interface through which a fault that damages data finds a workload's values."""
 
 from __future__ import annotations
 

@@ -63,9 +63,9 @@ def number_of_hot_key(key: str) -> int:
 
 
 def searchable_run(run: int) -> int:
-    """Return an id for a series of workload keys that a flip can search for in messages.
+    """Return the id for a series of workload keys, in a form that a flip can find in messages.
 
-    For that, its hexadecimal digits end in a letter.
+    For that, the id's hexadecimal digits end in a letter.
     They also begin with one, which sets it apart from ids that are counted from 0.
     """
     return 0xF000_000F | (run & 0xFF_FFFF) << 4
@@ -93,7 +93,7 @@ def body_of(key: str) -> bytes:
 
 
 def text_of(key: str) -> bytes:
-    """Return the line of text, with padding, that a key gets in a store for long values."""
+    """Return a key's value as a padded line of text, for a store that takes long values."""
     number = int(key[-4:], 16)
     size = next(
         size for step, (every, size) in enumerate(TEXT_PADDING) if number % every == step % every
@@ -169,9 +169,10 @@ def _count_differences(start: str, shown: str) -> int:
 
 
 def without_workload(text: str) -> str:
-    """Remove from a text, such as a dump of data, the lines that are the workload's own.
+    """Return a text, such as a dump of data, without the lines that hold the workload's data.
 
-    Those contain exactly one of its writes. A line with several may contain other data, too.
+    A line is removed if it has exactly one workload key or value.
+    A line with several may contain other data, too.
     """
     if not _KEY_OR_VALUE.search(text):
         return text

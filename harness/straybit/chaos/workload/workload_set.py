@@ -35,7 +35,10 @@ class WorkloadSet:
         self._hurried: Lane | None = None
         self.must_wait = conditions.must_wait
         self.rests_from = math.inf
-        """The time from which stores with their own probes get no steady work, until `start`."""
+        """The time from which stores that the probes write to get no background requests.
+
+        `start` resets it.
+        """
         self.goes_on = False
         """Whether a storm needs these workloads for another round."""
         self.surveys: tuple[StoreSurvey, ...] = ()
@@ -127,7 +130,10 @@ class WorkloadSet:
             on_each_store(lambda writer: writer.write_now(), ValueWriter.among(workloads))
 
     def write_unless_waiting(self) -> None:
-        """Write once through each node, unless that could trigger a fault meant for others."""
+        """Make the workloads write once through each node, unless a flip is waiting for a message.
+
+        Such a write could trigger the flip, which is meant for other traffic.
+        """
         if not self.must_wait():
             self.write_now()
 

@@ -8,9 +8,9 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 UTILIZATION = 0.7
-"""The share of the workers' time that the steady writes take."""
+"""The share of the workers' time that the workload's regular writes may take."""
 MAX_BACKLOG_S = 5.0
-"""How many seconds of work a rush of writes may leave for the workers."""
+"""How many seconds of work the workers may have left after writes at full speed."""
 MIN_PATIENCE_S = 3.0
 PATIENCE_FACTOR = 3
 

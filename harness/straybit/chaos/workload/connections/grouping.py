@@ -15,7 +15,7 @@ Groups = Mapping[str, Collection[str]]
 
 
 def group_around(nodes: Collection[str], groups: Groups) -> str | None:
-    """Return the name of the smallest group of nodes that has all the given ones, or None."""
+    """Return the name of the smallest group in the description with all given nodes, or None."""
     names = [name for name, members in groups.items() if set(nodes) <= set(members)]
     return min(names, key=lambda name: len(groups[name]), default=None)
 
@@ -23,9 +23,10 @@ def group_around(nodes: Collection[str], groups: Groups) -> str | None:
 def divide(
     nodes: Sequence[str], reach: Mapping[str, Collection[str]], groups: Groups
 ) -> list[set[str]]:
-    """Divide nodes into separate stores, and return each store's nodes, in the original order.
+    """Work out which nodes belong to the same store, and return the nodes of each store.
 
-    `reach` maps each node that has taken writes to the nodes on which any of those can be read.
+    The stores are in the order of `nodes`.
+    `reach` maps each node that has taken writes to the nodes that return any of those writes.
     """
     ungrouped: set[str] = set()
     grouped = []

@@ -87,7 +87,7 @@ class Allowance:
         self._first_used = self._used_by_others = limit.used
 
     def update(self, limit: Limit, connections: int) -> None:
-        """Correct the estimate of straybit's use of a limit with what the node now reports."""
+        """Correct the estimate of straybit's use of a resource limit from the node's report."""
         self.limit = limit
         without_connections = limit.used - limit.cost_of(connections=connections)
         self.written = min(self.written, max(0, without_connections - self._first_used))

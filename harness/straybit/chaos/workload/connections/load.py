@@ -10,7 +10,10 @@ MAX_MEGABYTES = 100.0
 MAX_RATE = 1200.0
 """The most writes a second, for all stores together, unless a rate is fixed."""
 AFTER_FAULT_S = 20.0
-"""How long after a fault the load of a trial ends. A broken cluster would use up its data."""
+"""How long after a fault a trial stops its extra writes.
+
+Otherwise, a broken cluster would use up the limit on their data.
+"""
 MIN_SUPPLY_S = 120.0
 """How long a store's free room must last; the load slows down to fit.
 

@@ -13,7 +13,7 @@ from straybit.chaos.workload.connections.store import KeyPath, Store
 class Role:
     """What a node does in a store: the operations it takes, and whether it is a full replica.
 
-    `replica_on` lists the ways of reading by which the node returns every write.
+    `replica_on` lists the read methods with which the node returns every write.
     """
 
     kinds: Collection[Kind]

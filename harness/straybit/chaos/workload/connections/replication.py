@@ -1,4 +1,4 @@
-"""The log from which the nodes of a store catch up, as `outrun_log` sees it."""
+"""The replication log from which a store's replicas catch up, as `outrun_log` uses it."""
 
 from __future__ import annotations
 

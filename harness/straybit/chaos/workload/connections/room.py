@@ -14,12 +14,9 @@ from straybit.chaos.workload.connections.limits import Allowance, Limit
 USUAL_WRITE_BYTES = 220
 """The mean length of a key with its value, for which `values.py` has the rules."""
 MIN_WRITES = 200
-"""The least number of writes that a store must have room for, or else none is sent.
-
-With room for fewer, none is sent.
-"""
+"""The least number of writes that a store must have room for, or else none is sent."""
 STEADY_SHARE = 0.25
-"""The share of each allowance that the load leaves to the steady writes."""
+"""The share of each resource allowance that the extra load leaves to the regular writes."""
 CROWDED_SHARE = 0.25
 
 

@@ -32,9 +32,9 @@ class DataWatch(Protocol):
         """The name of the store whose user data is compared before and after a trial."""
 
     def keep_resting(self) -> None:
-        """Read the user's data again, and exclude the items that have changed from the check.
+        """Read the user's data again, and stop comparing the items that have changed.
 
-        From now on, only values are compared.
+        Later comparisons look only at the items' values.
         """
 
     def inspect_empty(self) -> int:
@@ -55,10 +55,13 @@ class UpdateWatch(Protocol):
     """A snapshot of the user's rows and files, to find them again after an application update."""
 
     def keep_resting(self) -> None:
-        """Read the user's values again before an update, and track only the unchanged ones."""
+        """Read the user's values again, and stop tracking those that have changed by themselves.
+
+        Call this before the application is updated to its new version.
+        """
 
     def compare(self, *, has_recovered: bool) -> Sequence[OwnDataCheck]:
-        """Search all of an updated application's data for the values it had before.
+        """Search the data of an application's new version for the values that the old one had.
 
         Return one result for each place that those values came from.
         """
@@ -76,9 +79,9 @@ class UsersProxy:
 
 @dataclass(eq=False)
 class KeyPath:
-    """A pair of operations that write and read a store's keys, and the nodes that take them.
+    """One way to use a store's keys: a kind of write, a kind of read, and the nodes for each.
 
-    It also records which nodes were found to be replicas or shards when read in that way.
+    It also records which nodes were found to be replicas or shards with that kind of read.
     """
 
     write: Kind
@@ -96,13 +99,13 @@ class KeyPath:
     required: set[str] = field(default_factory=set)
     """The replicas that must answer before each trial, because the store has no shards."""
     oldest_writes: list[Operation] = field(default_factory=list)
-    """Some writes from before the current trial, which may have reached other files by now."""
+    """Some writes from earlier trials, which the store may have moved to other files by now."""
     early_loss: str = ""
     """How the store has lost acknowledged writes without any fault, if it has."""
 
     @property
     def is_usable(self) -> bool:
-        """Whether some node of the store takes these writes, and some node these reads."""
+        """Whether the store has a node for this kind of write, and one for this kind of read."""
         return bool(self.writers and self.readers)
 
     @property
@@ -137,7 +140,7 @@ class Store:
     replicates_one_log: bool = False
     """Whether the replicas apply the same writes, even those that were never acknowledged."""
     log: ReplicationLog | None = None
-    """The store's replication log, if straybit can outrun it."""
+    """The store's replication log, if straybit can make the store trim it to force a resync."""
     load: Load | None = None
     """The extra load on the store, beyond a few writes a second through each node."""
     backlog: Backlog | None = None
@@ -146,9 +149,9 @@ class Store:
     Such an application may use any other store.
     """
     may_lose_login: bool = True
-    """Whether a fault may end the session of that node, whose reads then show nothing."""
+    """Whether a fault may end the login to an application, whose reads then return nothing."""
     probed_kinds: Collection[Kind] = ()
-    """The kinds that the system's own probes of health send through every node."""
+    """The kinds of operation that the system's own health probes send through every node."""
     doubtful_kinds: Collection[Kind] = ()
     """The kinds of operation that may not work, although the clients have the method."""
     connect_with_checksum: Callable[[str, str], Connection] | None = None
@@ -160,17 +163,20 @@ class Store:
     room: Room = field(default_factory=Room)
     """The store's free room, from which every write takes its part before it is sent."""
     advice: Mapping[Kind, str] = field(default_factory=dict)
-    """What the user must check if a path does not work, by its kind of read."""
+    """For each kind of read, advice on what the user must check if it does not work."""
     survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
     """Asks the store's nodes about themselves, except the given ones."""
     proxies: Sequence[UsersProxy] = ()
     """The user's balancers and poolers in front of the store. `connect` takes their names."""
     watch_own_data: Callable[[Collection[str]], DataWatch | None] = lambda _: None
-    """Reads the user's datasets, except on the given nodes, and returns a watch, if wanted."""
+    """A function that takes a snapshot of the user's data, or returns None if none is wanted.
+
+    It skips the given nodes.
+    """
     has_values: bool = False
-    """Whether an `UpdateWatch` replaces the store's `DataWatch` in a trial with an update."""
+    """Whether an `UpdateWatch` replaces the `DataWatch` when a trial updates the application."""
     adapt: Callable[[Collection[str]], None] = lambda _: None
-    """Chooses the settings that are `auto`, given the nodes that the next trial stops."""
+    """A function that chooses the `auto` settings, given the nodes that the next trial stops."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 

@@ -1,9 +1,9 @@
 """Drain a topic after a recovery, and read each copy of its log.
 
 Theory of operation.
-Silence does not show that nothing more will come, and neither does a marker: a broker may deliver
-an earlier message much later. So the audit goes on until it has seen all that is owed, the broker
-says that a queue has nothing left, or the budget is used up.
+Neither a pause in the deliveries nor a marker message proves that no more will come: a broker may
+deliver an earlier message much later. So the audit goes on until it has seen all acknowledged
+messages, the broker says that a queue has nothing left, or the budget is used up.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from straybit.chaos.workload.recorder import next_event
 
 SWEEP_ATTEMPTS = 3
 QUIET_S = 5.0
-"""The length of silence after which the audit asks whether a queue has anything left."""
+"""How long no message must arrive before the audit asks whether a queue has any left."""
 
 
 class TopicAudit:
@@ -59,7 +59,7 @@ class TopicAudit:
         self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)
 
     def read(self) -> Owed:
-        """Read further in each replica of a topic that lacks messages; return what is missing."""
+        """Continue reading each replica of a topic that lacks messages; return what is missing."""
         topic = self._topic
         errors = topic.read_each(self._unfinished.values())
         rejected = {node for node, error in errors.items() if isinstance(error, ChecksumError)}

@@ -1,4 +1,4 @@
-"""The log of one topic's operations, and the messages that earlier trials and rounds have settled.
+"""The log of one topic's operations, and the messages that earlier trials and rounds have checked.
 
 A broker may show those again at any time. They are left out of the log, unless they have moved.
 """
@@ -23,7 +23,7 @@ MAX_QUOTED_BYTES = 40
 class MessageLedger:
     """Tracks a topic's logged requests, and which messages are undelivered or already checked.
 
-    Hold `lock` from a call of `unsettled` until its result is in the `log`.
+    Hold `lock` from a call of `unsettled` until its result is in the request log, `log`.
     """
 
     def __init__(self, topics: Topics) -> None:
@@ -39,7 +39,10 @@ class MessageLedger:
         self._earlier_strays = frozenset(topics.strays)
 
     def name(self, messages: Iterable[Message]) -> list[LoggedMessage]:
-        """Convert a broker's messages into log entries, leaving out those of earlier trials."""
+        """Convert a broker's messages into entries of the request log.
+
+        Messages of earlier trials are left out.
+        """
         named = []
         for value, position in messages:
             key = key_of_message(value)
@@ -85,7 +88,7 @@ class MessageLedger:
             return {key for key in keys if key not in self._delivered}
 
     def reopen(self, send: Operation, *, was_read: bool) -> None:
-        """Put messages that an earlier storm round has checked back into the log, to recheck."""
+        """Put an earlier storm round's messages back into the request log, to recheck them."""
         with self.lock:
             request = Send(send.key, was_delivered=True, was_read=was_read)
             self.log.add(msgspec.structs.replace(send, request=request))
@@ -93,9 +96,9 @@ class MessageLedger:
                 del self.settled[message.key]
 
     def settle_until(self, event: int) -> None:
-        """Mark the messages sent before an event number as checked, and drop them from the log.
+        """Mark the messages sent before an event number as checked; drop them from the request log.
 
-        A send stays in the log if any of its messages is undelivered. No read may be in progress.
+        A send stays in that log if any of its messages is undelivered. No read may be in progress.
         """
         with self.lock:
             operations = self.log.operations()
@@ -135,7 +138,7 @@ def _has_moved(message: LoggedMessage, send: Operation) -> bool:
 
 
 def is_quoted(message: LoggedMessage) -> bool:
-    """Return whether a logged message has a value that straybit never sends, such as garbage."""
+    """Return whether a broker's message has a value that straybit never sends, such as garbage."""
     return message.key[0] in "'\""
 
 

@@ -17,7 +17,7 @@ SEED_MESSAGES = 6
 JOIN_FACTOR = 3
 """The factor by which the first delivery may take longer than other steps.
 
-A new group first elects.
+A new consumer group must elect its leader first.
 """
 
 
@@ -57,7 +57,7 @@ def send_first_messages(topic: Topic, timeout_s: float) -> None:
 
 
 def fill_reserve(topic: Topic, consumers: Consumers) -> None:
-    """Fill a queue with messages that stay unconsumed, so that a fault has some to lose."""
+    """Fill a queue with messages that stay unconsumed, so that a fault could lose some."""
     consumers.is_draining = False
     lacking = consumers.reserve - len(topic.ledger.awaited)
     for node in sorted(topic.accepting)[:1] if lacking > 0 else ():

@@ -1,4 +1,4 @@
-"""Send, receive and read the messages of one topic. The log gets every answer."""
+"""Send, receive and read the messages of one topic. Every answer is logged."""
 
 from __future__ import annotations
 

@@ -15,19 +15,19 @@ from straybit.chaos.workload.protocol import MAX_WRITES, Conditions
 
 SEND_INTERVAL_S = 0.1
 MAX_BATCH_S = 0.3
-"""The most time that a batch makes up for after a slow send."""
+"""After a slow send, the next batch makes up for at most this many seconds of messages."""
 MESSAGE_BYTES = 200
 """The bytes that a message counts towards `max_megabytes`, with headers and its delivery."""
 STORM_SHARE = 0.85
 """The share of its allowed data that a storm plans with, since its last round ends late."""
 RESERVE = 500
 LIGHT_RESERVE = 10
-"""How many messages the consumers leave in a queue without a load; `RESERVE` with one."""
+"""How many messages the consumers leave in a queue without extra load; see `RESERVE`."""
 BUSY_PAUSE_S = 0.001
 POLL_PAUSE_S = 0.02
 RETRY_PAUSE_S = 0.3
 FAVOUR_S = 2.0
-"""How long a favoured consumer stays alone after it last got one of its messages."""
+"""How long a favoured consumer remains the only one after it last got an awaited message."""
 
 
 class Producers:
@@ -151,7 +151,10 @@ class Consumers:
             pacer.close()
 
     def favour(self, node: str, keys: Iterable[str]) -> None:
-        """Let only one node's consumer receive the given messages, and all undelivered ones."""
+        """Let only one node's consumer receive for now, until it has got certain messages.
+
+        Those are the given messages, and all acknowledged ones that are still undelivered.
+        """
         ledger = self._topic.ledger
         with ledger.lock:
             self._favourite = node

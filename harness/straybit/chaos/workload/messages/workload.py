@@ -1,4 +1,4 @@
-"""The workload for brokers, as trials, audits and storms see it."""
+"""The `Workload` class for brokers, which trials and storms use."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from straybit.chaos.workload.proxies import admit_proxies
 from straybit.chaos.workload.recorder import next_event
 
 MAX_FAILURES = 2
-"""How many failed sends through a node are too many to be chance."""
+"""After how many failed sends through a node a probe gives up."""
 
 
 class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWatcher):
@@ -84,9 +84,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def resumed(self) -> Self:
-        """Return a workload that reuses this broker topic, for a system that is already broken.
+        """Return a workload that keeps using this topic, for a trial on a system already broken.
 
-        If messages were harmed, only new ones must survive.
+        If earlier messages were harmed, only new ones must survive.
         """
         workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
         layout = layout_for_next_round(self.layout, first_event=workload.layout.first_event)
@@ -170,9 +170,10 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def watch_catch_up(self, dead: Collection[str]) -> Callable[[], bool]:
-        """Return a function that tells whether a broker's surviving nodes take and deliver again.
+        """Return a function that tells whether a broker's surviving nodes work again.
 
-        Reading them is not enough: a follower may not show its last messages before it leads.
+        They must accept and deliver a new message.
+        Reading their logs is not enough: a follower may not show its last messages before it leads.
         """
         return self.watch_survivors(dead)
 

@@ -24,10 +24,10 @@ NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
 
 
 class KindSender:
-    """Probes whether a store's nodes take one kind of request, using keys that are not judged.
+    """Probes whether a store's nodes take one kind of request, on keys that no checker judges.
 
-    An instance is a `Send` function.
-    One attempt has to reach every server behind its node, so it is several requests in a row.
+    Calling an instance makes one attempt through each of the given nodes.
+    An attempt has to reach every server behind its node, so it is several requests in a row.
     With `is_fresh`, each key has no value yet, so a put overwrites nothing.
     """
 
@@ -97,7 +97,8 @@ def find_duties(
     """Yield the kinds of request that must work again after a fault, each with its nodes.
 
     Plain reads are left out, since reading the data back tests those.
-    If every node takes a kind now, each must take it again. Otherwise the nodes' roles may change.
+    If every node takes a kind now, each must take it again. Otherwise, one node is enough, since
+    the nodes' roles may change.
     """
     for kind in kinds:
         if kind is Kind.GET:

@@ -67,7 +67,7 @@ class HotKey:
         return text.encode() + payload(0, text, max(0, self._sizes[name] - len(text)))
 
     def has_value(self, name: str | None) -> bool:
-        """Return whether a label such as `v7` belongs to a value that was made for this key."""
+        """Return whether a label such as `v7` names one of the values made for this hot key."""
         return name in self._sizes
 
     def name_of(self, body: bytes | None) -> str | None:
@@ -135,9 +135,10 @@ class KeyPool:
         return dice.choice([hot, self.last_written or hot])
 
     def take_cold(self) -> HotKey | None:
-        """Choose a key that was written once and then left alone, for its last write.
+        """Choose a *cold* key for its second and last write, or return None if none is left.
 
-        Return None if no such *cold* key is left. Call `end_write` afterwards.
+        A cold key is one that the mixed workload wrote once, and then left alone until a fault.
+        Call `end_write` afterwards.
         """
         with self._lock:
             return self._begin_write(self.cold.pop(0)) if self.cold else None
@@ -162,7 +163,10 @@ class KeyPool:
                 self.cold.append(key)
 
     def names_in_use(self) -> set[str]:
-        """Return the keys that a client is writing, or that are kept for a write during a fault."""
+        """Return the mixed workload's keys that are being written, or reserved for a later write.
+
+        The reserved ones get that write during a fault.
+        """
         with self._lock:
             return {key.name for key in (*self.cold, *self._writers)}
 

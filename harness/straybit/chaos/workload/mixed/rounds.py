@@ -58,7 +58,7 @@ class HotKeyRounds:
         return list(filter(None, (_restrict(operation, names) for operation in operations)))
 
     def close(self) -> None:
-        """Fix the set of hot keys that a storm round checks; later ones belong to the next."""
+        """Decide which hot keys the current storm round checks; later keys go to the next round."""
         self._first_unaudited = self._pool.retire_hot()
         written = {write.key for write in filter(_is_write, self._keys.log.operations())}
         candidates = [*self._carried, *self._pool.all[self._first_new : self._first_unaudited]]
@@ -125,7 +125,10 @@ def _is_write(operation: Operation) -> bool:
 
 
 def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
-    """Return a logged request reduced to the given keys, or None if it concerns none."""
+    """Return the part of a logged request that concerns the given hot keys, or None.
+
+    A listing of several keys is cut down to those. Any other request is returned whole.
+    """
     request = operation.request
     if not isinstance(request, List):
         return operation if request.key in names else None

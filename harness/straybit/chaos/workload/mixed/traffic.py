@@ -42,7 +42,7 @@ COLD_SHARE = 0.2
 WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
 """The timeouts of the writing clients; each node gets a client with each.
 
-One that gives up interrupts its write, which is a fault.
+A client that times out interrupts its write, which is itself a fault for the store.
 """
 READ_TIMEOUT_S = 1.0
 """The timeout of the clients that only read.
@@ -51,11 +51,11 @@ The others all hang in writes if their node is cut off.
 """
 MIN_TIMEOUT_IN_READS = 30
 MIN_NODES = 3
-"""The least number of nodes by which clients are counted; fewer nodes get more each."""
+"""A store with fewer nodes gets more clients for each, as many in all as this many nodes."""
 MIN_BALANCERS = 9
-"""The least number of nodes by which clients are counted, if each has several servers.
+"""The same as `MIN_NODES`, for nodes that are balancers in front of several servers.
 
-A server that is cut off then makes all clients hang in turn.
+It is higher, since one server that is cut off makes all their clients hang in turn.
 """
 MAX_OPERATIONS_PER_S = 150
 ADAPTATION = 0.1
@@ -63,9 +63,10 @@ ADAPTATION = 0.1
 
 
 class Pace:
-    """Spaces out the mixed workload's clients, so that they send no more than one busy client.
+    """Chooses the pauses between the requests of the mixed workload's clients.
 
-    A client that runs a command takes a whole processor.
+    All clients together send no more requests than a single one would without pauses, because a
+    client that runs a command takes a whole processor.
     The pauses are random, so requests still overlap.
     """
 
@@ -181,10 +182,10 @@ class _Client:
     can_write: bool = False
     """Whether the client's last write was answered.
 
-    If not, it sends only puts, which excuse no loss.
+    If not, its writes are plain puts: a delete without an answer would excuse a lost value.
     """
     proven_kind: Kind | None = None
-    """The kind of operation that the client's last one has shown to work."""
+    """The kind of the client's last operation, if that has shown that this kind works."""
 
     def send_next(self) -> bool:
         """Send one random request of the mixed workload, and return whether it was answered."""
@@ -205,9 +206,10 @@ class _Client:
         return False
 
     def _write_cold_key(self) -> bool:
-        """Write one of the keys that get only two writes, and return whether there was one.
+        """Write a *cold* key of the mixed workload, and return False if there was none to write.
 
-        Without a fault, this adds such a *cold* key. During a fault, it overwrites or deletes one.
+        A cold key gets only two writes. Without a fault, this creates one.
+        During a fault, it overwrites or deletes one.
         """
         keys = self.keys
         if self.has_fault():

@@ -1,4 +1,7 @@
-"""Try each kind of operation alone. One that a store ignores would drown all other findings."""
+"""Try each kind of operation by itself, before any fault.
+
+If a store silently ignored one kind, the resulting errors would hide all other findings.
+"""
 
 from __future__ import annotations
 

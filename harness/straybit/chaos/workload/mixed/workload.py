@@ -1,4 +1,4 @@
-"""The mixed workload, as trials, audits and storms see it. `checkers/keys/` judges it."""
+"""The `Workload` class of the mixed workload. `checkers/keys/` judges it."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ from straybit.chaos.workload.protocol import (
 from straybit.chaos.workload.recorder import next_event
 
 MIN_LATE_PASSES = 3
-"""How many passes of an audit show that a value has come, gone, and come again."""
+"""How many passes of an audit it takes to see a value appear, vanish and appear again."""
 MAX_LATE_PASSES = 30
 
 
@@ -129,7 +129,7 @@ class HotKeys(Workload):
 
     @override
     def last_duties(self, *, shown_since: float = math.inf) -> Sequence[Duty]:
-        """Return the kinds of request that a store must take again once all probes pass.
+        """Return the kinds of request that must work on a store as the last step of a recovery.
 
         There are none if the store has reached its quota, since it may then refuse any write.
         """
@@ -196,9 +196,9 @@ class HotKeys(Workload):
         )
 
     def _fence(self, audit: Audit) -> float:
-        """Prove with a new write that all replicas have caught up, so stale reads are harm.
+        """Prove with a new write that all replicas have caught up with the earlier writes.
 
-        Return the event number from which that holds, or infinity if it could not be proven.
+        Return the event number after which a stale read counts as harm, or infinity without proof.
         """
         store = self.store
         may_fence = audit.has_recovered and not audit.down and self.layout.overdue_from is None

@@ -1,1 +1,1 @@
-"""The usual workload: each key is written once, and must be there after every fault."""
+"""The default workload: each key is written once, and must be there after every fault."""

@@ -1,9 +1,10 @@
 """Writes through an application, whose workers may finish them later.
 
 Theory of operation.
-A write that does not show yet is no loss. So straybit measures the workers without a fault,
-and then writes no faster than they keep up.
-An audit waits for as long as they make progress. What a store still holds for them is late.
+A write that does not show yet is no loss. So straybit measures the workers without a fault, and
+then writes no faster than they keep up.
+An audit waits for as long as they make progress. A write that still waits for them in a store
+counts as late, and not as lost.
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ MAX_DELAY_S = 60.0
 BURST_WRITES = 8
 """How many writes in a row are sent to measure the rate of the workers."""
 HELD_S = 120.0
-"""How long an audit waits for a job to be delivered again. Celery looks for such every 100 s."""
+"""How long an audit waits for a worker's job to be delivered again.
+
+Celery looks for unacknowledged jobs every 100 s.
+"""
 POLL_INTERVAL_S = 0.1
 READ_INTERVAL_S = 1.0
 
@@ -192,7 +196,7 @@ class BacklogAudit:
         return {*reading.missing, *reading.unread, *reading.expired}.issuperset(keys)
 
     def _is_stalled(self, missing: Collection[str]) -> bool:
-        """Return whether an application has not recovered, or lacks even its newest write.
+        """Return whether an application has not recovered, or lacks even the newest write to it.
 
         Little is known then about whether its other missing writes are lost.
         """

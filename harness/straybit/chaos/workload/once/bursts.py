@@ -75,7 +75,7 @@ class Bursts:
 
     @contextmanager
     def rushing(self) -> Iterator[None]:
-        """Write to a store as fast as possible during the `with` block, to meet a kill.
+        """Write to a store at full speed in the `with` block, so that a kill interrupts writes.
 
         This applies only in a storm, and only if nothing limits the rate of writes.
         """
@@ -134,7 +134,7 @@ class Bursts:
         return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
-        """Claim one of the writes that a burst of load may send; return whether any was left.
+        """Reserve one write from the quota of a burst of extra load; return False if none is left.
 
         Writes that earlier bursts did not send are not made up for.
         """

@@ -1,4 +1,4 @@
-"""Write new keys through the nodes of one store, and read them back. The log gets every answer."""
+"""Write new keys through the nodes of one store, read them back, and log every answer."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class UniqueKeys(UniqueValues):
         self.accepting: set[str] = set()
         """The nodes whose last write was acknowledged."""
         self.acknowledged_by: dict[str, int] = {}
-        """For each node, an event from just after its last acknowledgement."""
+        """For each node, an event number from just after its last acknowledged write."""
         self._doubtful: list[str] = []
         self._owed: Sequence[str] | None = None
         self.older: list[str] = []
@@ -114,7 +114,7 @@ class UniqueKeys(UniqueValues):
     # -- writes ------------------------------------------------------------------------------------
 
     def new_key(self) -> str:
-        """Return a new key for the workload to write, which nobody has used."""
+        """Return a new, unused key for the workload to write to its store."""
         number = next(self._numbers)
         self.attempt_count += 1
         return make_key(self.run, number)
@@ -140,7 +140,7 @@ class UniqueKeys(UniqueValues):
         return Attempt(node)
 
     def write_load(self, node: str, timeout_s: float | None, *, is_batch: bool) -> int:
-        """Send one write of extra load through a node, and return its size in bytes.
+        """Send one of the extra writes that put a store under load; return its size in bytes.
 
         It has one new key, or with `is_batch` as many as fit into a request.
         """
@@ -338,7 +338,7 @@ class UniqueKeys(UniqueValues):
     # -- keys of other trials ----------------------------------------------------------------------
 
     def owe_no_more(self) -> None:
-        """Fix the set of writes that a storm round checks; later ones belong to the next round."""
+        """Decide which writes the current storm round checks; later writes go to the next round."""
         self.layout.owed_until = next_event()
         log = self.so_far()
         unanswered = [key for key, put in log.due.items() if put.status is Status.UNKNOWN]

@@ -1,4 +1,4 @@
-"""What the keys that are written once expect of a node that joins or leaves during a trial."""
+"""What the default workload expects of a node that joins or leaves its store during a trial."""
 
 from __future__ import annotations
 
@@ -103,9 +103,9 @@ class Newcomer:
             self._use()
 
     def _find_shard(self, log: StoreLog, holdings: Mapping[str, Reading], shown: set[str]) -> None:
-        """Record a newly joined node as a replica of each shard of which it has some write.
+        """Record which shards a newly joined node replicates, judging by the writes that it has.
 
-        Such a node follows that shard's replication log, and so must get all its writes.
+        A node with one write of a shard follows that shard's replication log, and so must get all.
         """
         holders = {}
         for writer, nodes in log.layout.holders.items():

@@ -1,9 +1,9 @@
-"""Leave the nodes that are away so far behind that only a full copy can help them.
+"""Force absent nodes to need a full resync, by making the others trim their replication log.
 
 Theory of operation.
 A node that is paused or cut off still gets what is on its way when it returns. So first, the others
 close their links to it, or send as much as they ever will without an answer.
-Then the workload writes some keys, and the leader tells the end of its log, the *mark*.
+Then the workload writes some keys, and the leader reports the end of its log, the *mark*.
 Filler follows, until no other node has the log up to the mark, since any of them may lead later.
 Those keys can then reach the node only in a full copy, and the audit reads them there.
 """

@@ -90,7 +90,7 @@ class Survey:
         return ""
 
     def reach(self) -> dict[str, set[str]]:
-        """Return, for each node that has taken writes, the nodes that have any of its writes."""
+        """Map each node that has taken writes to the nodes that return any of those writes."""
         promised = self._keys.so_far().promised
         reach = defaultdict(set)
         for node, reading in self._holdings.items():
@@ -183,7 +183,7 @@ def _are_complete(holdings: Mapping[str, Reading]) -> bool:
 
 
 def _find_holders(log: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, set[str]]:
-    """Return, for each node that has taken writes, the nodes that have all of its writes."""
+    """Map each node that has taken writes to the nodes that return all of those writes."""
     holders = {write.node: set(holdings) for write in log.promised.values()}
     for node, reading in holdings.items():
         for key in (*reading.missing, *reading.unread, *reading.expired):

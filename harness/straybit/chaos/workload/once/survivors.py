@@ -1,4 +1,4 @@
-"""Whether the nodes that are left of a store may still show more than they do."""
+"""Find out whether a store's surviving nodes have finished replicating."""
 
 from __future__ import annotations
 

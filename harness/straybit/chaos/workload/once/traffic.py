@@ -27,7 +27,7 @@ Each write that hangs holds a connection.
 RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
 RECENT_UNDER_LOAD = 10
-"""How many of the latest steady keys, and of all keys, a read asks for under a load."""
+"""Under extra load, a read asks for this many latest regular keys, and as many of any kind."""
 
 
 class SteadyKeys:
@@ -35,9 +35,9 @@ class SteadyKeys:
 
     It uses the given `nodes`, and writes only while `may_write` returns true.
 
-    A write that hangs because of a fault could hide a failover, so another begins beside it. At any
-    other time, more work would only keep a slow node from recovering, unless writes are so cheap
-    that the store also gets extra load.
+    If a write hangs during a fault, a second one starts, since waiting could hide a failover.
+    Without a fault, more writes would only keep a slow node from recovering. So they then start
+    only on a store whose writes are cheap enough for extra load.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""The usual workload, as trials, audits and storms see it. `checkers/ledger.py` judges it."""
+"""The `Workload` class of the default workload. `checkers/ledger.py` judges it."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from straybit.chaos.workload.recorder import next_event
 
 FAILURES_OF_REPLICA = 2
 FAILURES_OF_SHARD = 10
-"""How many failed writes through a shard are too many to be chance.
+"""After how many failed writes through a shard a probe gives up.
 
 A shard refuses the keys of all others.
 """
@@ -67,7 +67,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         super().__init__(store, self.keys.layout, clock)
         self._exposed: Sequence[str] = ()
         self._changes = 1
-        """How often some node has changed its answers, as far as confirmations can tell."""
+        """One more than the number of times that a node's answers changed when they were reread."""
         self._suspects: set[str] = set()
         """The keys that some replica lacked in the latest pass of the audit."""
         self._rounds = KeyRounds(self.keys)
@@ -262,7 +262,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def is_lost_everywhere(self, before: float) -> bool:
-        """Return whether all nodes answer, and lack a write that was acknowledged `before`.
+        """Return whether all nodes answer, and all lack a write acknowledged before a given time.
 
         For an application, this is false: only the final read-back can tell a lost write from one
         that its workers have yet to finish.
@@ -363,7 +363,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
                 return
 
     def _missed_by(self, log: StoreLog, node: str) -> list[str]:
-        """Return the keys that a replica lacked during the trial; just two if reads are costly."""
+        """Return the keys that a replica lacked at some time in the trial, to read them again.
+
+        If each key takes a request of its own, return only the first and the last.
+        """
         if node not in self.layout.replicas:
             return []
         lacked = {key for read in log.reads if read.node == node for key in read.missing}
@@ -399,7 +402,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*lines, *self.describe_new_losses(holdings)]
 
     def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
-        """Describe the missing or changed writes in new reads that no trial has reported yet."""
+        """Describe the lost or changed writes in the given reads that no trial has reported."""
         ledger = check_ledger(self.keys.so_far())
         blind = ledger.unverified if self.layout.why_blind else ()
         known = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late, *blind)}

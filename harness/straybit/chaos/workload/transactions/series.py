@@ -28,9 +28,10 @@ _Step = tuple[int, int | None]
 
 
 class Series:
-    """Runs and logs the transactions of one trial or storm round, on lists of its own.
+    """Runs and logs the transactions of one trial or storm round. Thread-safe.
 
-    No transaction uses the lists of two instances, so each can be judged alone. Thread-safe.
+    The transactions read and append to lists of numbers in the store.
+    Each instance has its own lists, so that it can be judged alone.
     """
 
     def __init__(self, store: Store, clock: WorkloadClock, level: str) -> None:
@@ -74,7 +75,7 @@ class Series:
         return value
 
     def retire(self, steps: Iterable[_Step]) -> None:
-        """Replace the stored lists that a failed transaction may still have locked by new ones."""
+        """Replace the stored lists that a failed transaction may have left locked with new ones."""
         with self._lock:
             for key, _ in steps:
                 self._replace(key)

@@ -3,9 +3,9 @@
 All of them begin at the same ticks, so that they conflict even at a low rate.
 While a node takes no writes, only one of its clients keeps trying, and reads in between.
 
-The client of a proxy rests once that has led it to a replica, for as long as a fault lasts.
-Otherwise it could take each of a balancer's turns that go to the replica. The usual writes would
-then all meet the leader, and `expect_available` would pass.
+Once a proxy has led its client to a replica, that client pauses until the fault ends.
+Otherwise it could take each of a balancer's turns that go to the replica. The default workload's
+writes would then all reach the leader, and `expect_available` would pass.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The transactions, as trials, audits and storms see them. `checkers/transactions/` judges them."""
+"""The `Workload` class for transactions. `checkers/transactions/` judges them."""
 
 from __future__ import annotations
 
@@ -99,7 +99,10 @@ class Transactions(Workload):
 
     @override
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
-        """Start the transaction clients. The first time, wait until enough have conflicted."""
+        """Start the background clients that run transactions.
+
+        The first call waits until enough transactions have conflicted to judge isolation.
+        """
 
         def may_run() -> bool:
             return self.is_within_limits(self._series.count, conditions.max_writes)
@@ -131,9 +134,9 @@ class Transactions(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the transactions' lists back through each node after a recovery.
+        """Read the lists that the transactions appended to, through each node after a recovery.
 
-        The next call reads a list again through each node that lacks one of its values.
+        If a node lacks one of a list's values, the next call reads that list there again.
         """
         store = self.store
         may_fence = self._was_lacking and audit.has_recovered and not audit.down
@@ -154,7 +157,7 @@ class Transactions(Workload):
         )
 
     def _read_pending(self, node: str) -> Sequence[int]:
-        """Read the transactions' lists that a node has yet to return after a recovery.
+        """Read the transaction workload's stored lists that a node has not yet returned in full.
 
         Stop at the first error, and return the keys of the lists that are left.
         """
