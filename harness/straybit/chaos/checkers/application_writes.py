@@ -12,7 +12,7 @@ from straybit.chaos.workload.values import value_of
 
 
 def is_old(write: Operation, log: StoreLog) -> bool:
-    """Return whether a write was stored before the trial began."""
+    """Return whether one of the workload's writes had ended before the trial began."""
     return write.completed < log.layout.first_event
 
 

@@ -50,10 +50,10 @@ def object_of(receipt: Receipt) -> str:
 
 
 def _is_copy(receipt: Receipt, path: str) -> bool:
-    """Return whether a changed request forwarded the S3 object at `path` to a replica.
+    """Return whether a corrupted request carried the S3 object at `path` on to a replica.
 
     The path of such a request contains the object's bucket and key.
-    A gateway may send one to each replica, and its own answer is then about all of them.
+    A gateway may send such a request to each replica, and its own answer then covers them all.
     """
     bucket, _, key = path.removeprefix("/").partition("/")
     if not (path.startswith("/") and bucket and key):

@@ -1,4 +1,4 @@
-"""How soon the nodes that a fault spared took writes again, and whether the workload felt it."""
+"""How soon the nodes that a fault did not hit took writes again, and whether requests failed."""
 
 from __future__ import annotations
 
@@ -161,7 +161,10 @@ def _writes_by_node(
 def _last_successes(
     history: TrialHistory, writes: Sequence[Operation], until: float, *, max_pause_s: float
 ) -> list[float]:
-    """Return when a node's successful writes ended, since its last failure or long pause."""
+    """Return the end times of a node's latest unbroken run of successful writes.
+
+    A failed write or a pause above `max_pause_s` breaks a run.
+    """
     failed_at = max((write.began for write in writes if not write.is_ok), default=None)
     ends = sorted(write.ended for write in writes if failed_at is None or write.began > failed_at)
     first = len(ends)
@@ -177,7 +180,7 @@ def _last_successes(
 
 
 def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[Problem]:
-    """Yield a problem for each node whose requests failed or lagged only after the fault."""
+    """Yield a problem for each node whose requests keep failing or lagging since a fault."""
     for node in store.layout.writers:
         writes = [write for write in store.writes if write.node == node]
         has_worked = all(write.is_ok for write in writes if write.began < fault_at)
@@ -219,7 +222,7 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
 def _first_lasting(
     operations: Sequence[T], has_failed: Callable[[T], object], since: float
 ) -> T | None:
-    """Return the request at which a series of failures had lasted `SYMPTOM_S` seconds.
+    """Return the first request at which failures in a row had lasted `SYMPTOM_S` seconds.
 
     Return None if no series lasted that long.
     """

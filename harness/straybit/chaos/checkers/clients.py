@@ -34,7 +34,7 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def answers(self) -> tuple[Answer, ...]:
-        """All replies to clients in this trial, except those showing earlier trials' damage."""
+        """All replies to clients in this trial, except those that show an earlier one's damage."""
         return self.driven + self.reread
 
     @property

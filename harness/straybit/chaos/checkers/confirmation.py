@@ -16,7 +16,7 @@ It is higher, since each further attempt is another chance to pass by luck.
 
 
 def confirming_reads(changes: int) -> int:
-    """Return how many good reads in a row prove a value right after earlier reads differed.
+    """Return how many correct reads in a row confirm a value whose earlier reads disagreed.
 
     `changes` is how often the result of reading that value has changed.
     """

@@ -33,9 +33,10 @@ def check_damage(history: TrialHistory) -> Spread:
 
 
 def excused_span(history: TrialHistory) -> tuple[float, float]:
-    """Return the period of a trial in which a service may hold a wrong value for a while.
+    """Return the start and end of the period in which a briefly wrong state is not damage.
 
-    Such a value is not damage, provided that it goes away.
+    Nodes rightly see a peer differently while it is down, so the period begins with the trial's
+    first disruptive fault. It ends when a fault first corrupts a message.
     """
     if history.is_repair:
         return -math.inf, math.inf  # it may be what the test repairs
@@ -56,10 +57,10 @@ def receivers_of(history: TrialHistory) -> set[str]:
 
 
 def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
-    """Return the wrong values in services that no fault hit, if the application has no replicas.
+    """Return the wrong values that reached services which no fault hit directly.
 
-    All services of such an application count as one server, so these values count as stored, and
-    not as spread.
+    This applies only to an application without replicas. The verdict treats all its services as one
+    server, so it counts such a value as stored, and not as spread to another server.
     """
     if history.application_replicas != ():
         return []
@@ -70,7 +71,7 @@ def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
 def is_receiver(history: TrialHistory, service: str) -> bool:
     """Return whether a fault directly hit the server on which a service runs.
 
-    Unlike `Spread`, this never counts all services of an application as one server.
+    `Spread` may treat all services of an application as one server. This function never does.
     """
     servers = {_server_of(history, receiver) for receiver in receivers_of(history)}
     return _server_of(history, service) in servers

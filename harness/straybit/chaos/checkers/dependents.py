@@ -23,7 +23,7 @@ The first may still belong to a start from before the stores worked.
 def stores_work_since(history: TrialHistory) -> float:
     """Return the time since which all stores of a trial have worked without interruption.
 
-    That is the end of the last fault or of their last failed probe, whichever is later.
+    That is the end of the last fault or of the stores' last failed probe, whichever is later.
     An earlier success proves nothing: a leader that returns may take writes until it is deposed.
     """
     results = (result for probes in history.probes for result in probes.results)
@@ -33,7 +33,7 @@ def stores_work_since(history: TrialHistory) -> float:
 
 
 def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
-    """Return the caller or proxy that alone, and not a store, caused a kind of harm, or ""."""
+    """Return the caller or proxy that is to blame for a kind of harm, or "" if a store may be."""
     if risk is Risk.NO_FAILOVER and (until := history.reverted) is not None:
         stores = find_unavailable(history)
         proxies = [check_availability(history, store, until=until).proxy for store in stores]
@@ -65,7 +65,7 @@ def find_any_failed_dependent(history: TrialHistory) -> str:
 
 
 def lacks_only_subscription(history: TrialHistory) -> bool:
-    """Return whether the last probes found only a caller that had not resubscribed to a store."""
+    """Return whether the only problem left is a caller that has not resubscribed to its store."""
     last = history.rounds(TrialStage.RECOVERY)[-1:]
     kinds = {problem.kind for probes in last for problem in probes.failures}
     return kinds == {ProblemKind.UNSUBSCRIBED}
@@ -117,8 +117,8 @@ def blameless(history: TrialHistory) -> set[str]:
 
 
 def own_budget_since(history: TrialHistory) -> float | None:
-    """Return when the stores recovered if only one of their callers still fails, else None.
+    """Return the time from which a caller that still fails gets its own recovery budget.
 
-    That caller gets a whole recovery budget from then on.
+    That is when the stores recovered. Return None unless only a caller still fails.
     """
     return stores_work_since(history) if find_failed_dependent(history, Risk.NO_RECOVERY) else None

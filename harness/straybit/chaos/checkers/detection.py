@@ -72,8 +72,8 @@ def _gather_notices(
 ) -> list[Notice]:
     """Return the errors that the system and its clients reported during a trial.
 
-    Clients are not shared between trials, and most systems are not, either. Their errors count for
-    this trial whichever message they name, unless a flip has changed that message in the meantime.
+    Trials share no clients, and usually no system. An error of one that is not shared counts for
+    this trial whichever message it names, unless a flip has changed that message in the meantime.
     """
     notices = []
     exclusive = [_as_notice(answer) for answer in answers if answer.noticed_by]

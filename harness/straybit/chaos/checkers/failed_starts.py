@@ -10,9 +10,10 @@ from straybit.chaos.history.rot import MAX_EXITS
 
 
 def rejects_its_files(history: TrialHistory, node: str) -> bool:
-    """Return whether a node is down, and a check has logged damage in each of its last starts.
+    """Return whether a node is down because it finds its files damaged at each start.
 
-    Exits alone prove nothing: a program may exit until another one is up, or a lock expires.
+    A check must have logged damage in each of its last starts. Exits alone prove nothing: a program
+    may exit until another one is up, or a lock expires.
     Only the starts since the end of the faults count.
     """
     if history.recovery is None or not _is_down(history, node):

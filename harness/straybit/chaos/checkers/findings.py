@@ -61,7 +61,7 @@ class TrialFindings:
 
     @property
     def ledgers(self) -> list[LedgerFindings]:
-        """For each store, which of the keys written once are intact, lost or changed."""
+        """For each store, which of the default workload's writes are intact, lost or changed."""
         return list(map(check_ledger, store_logs(self.history)))
 
     @cached_property
@@ -101,7 +101,7 @@ class TrialFindings:
 
     @property
     def has_damage(self) -> bool:
-        """Whether a service held a wrong value or lost one, or clients read one back."""
+        """Whether any data was wrong or lost, in a service's state or in what clients read back."""
         return bool(
             self.spread.all_damage or self.clients.stored or self.has_lost_writes or self.rot_harm
         )
@@ -120,7 +120,7 @@ class TrialFindings:
 
     @property
     def is_latent(self) -> bool:
-        """Whether damage showed only after the trial's aftershock, such as a final restart."""
+        """Whether damage showed only after a trial's ordinary last event, such as a restart."""
         if not self.history.had_aftershock or self.is_sticky or self.rot_harm:
             return False
         return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
@@ -151,7 +151,7 @@ class TrialFindings:
 
     @cached_property
     def final_state(self) -> StateReading:
-        """The last check of the services' state, which says which did not answer, and why."""
+        """The last reading of the services' state, which says which did not answer, and why."""
         after_recovery = self.history.last_state(TrialStage.RECOVERY)
         if after_recovery.unresponsive:
             return after_recovery
@@ -169,7 +169,7 @@ class TrialFindings:
 
     @property
     def silent(self) -> list[str]:
-        """The services that no longer report their state, without a known lag or error."""
+        """The services that no longer report their state, with no lag or error to explain it."""
         state = self.final_state
         explained = {*state.lagging, *state.errors}
         return [service for service in self.unresponsive if service not in explained]
@@ -208,14 +208,14 @@ class TrialFindings:
 
     @property
     def lasting_problems(self) -> tuple[str, ...]:
-        """The problems that rule out a recovery, however long the trial waits for its probes."""
+        """The problems, such as damaged data, from which the system cannot recover by waiting."""
         stored = tuple(f"{answer.request} {answer.damage}" for answer in self.clients.stored)
         halted = (self.history.halt.reason,) if self.history.halt else ()
         return stored or halted or self._aftershock_problems or self.history.away
 
     @cached_property
     def _stalls(self) -> list[str]:
-        """Lines about workloads that wrongly stalled while a node refused a damaged file."""
+        """Lines about workload requests that failed while a node refused a file with bit rot."""
         if not any(rot.refusal for rot in self.rots):
             return []
         return [line for data in self.data for line in data.describe_stalls()]

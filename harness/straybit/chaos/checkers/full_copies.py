@@ -1,6 +1,6 @@
-"""Whether the full copies that a trial has asked for were made, and then read.
+"""Whether the full resyncs that a trial forced on replicas took place, and were read back.
 
-The ledger judges their content, like that of any replica.
+`ledger.py` judges the data of such a replica like that of any other.
 """
 
 from __future__ import annotations

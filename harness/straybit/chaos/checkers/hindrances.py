@@ -1,4 +1,4 @@
-"""Tell a service that is slow, or that the seal has held up, from one that is broken.
+"""Tell a broken service from one that is only slow, or waits for a blocked outside host.
 
 Each excuse needs evidence about every node that still fails. Without that, the trial fails.
 """
@@ -105,7 +105,7 @@ def _nodes_with(history: TrialHistory, kind: HindranceKind) -> set[str]:
 
 
 def _are_not_up(failures: Collection[Problem], nodes: Collection[str]) -> bool:
-    """Return whether probes found problems, and each only says that a given node is not up."""
+    """Return whether probes have failed, but only because some of the given nodes are not up."""
     return bool(failures) and all(
         failure.kind in NOT_UP and short_name(failure.node) in nodes for failure in failures
     )

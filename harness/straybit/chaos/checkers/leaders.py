@@ -54,7 +54,10 @@ def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover]
 
 
 def _amid(writes: Sequence[Operation], others: Sequence[Operation]) -> Iterator[float]:
-    """Yield the start and end of each write that fell between two writes of another node."""
+    """Yield the times at which a node took writes while another node did, too.
+
+    Those are the start and end of each of its writes that fell between two of the other's.
+    """
     starts = [other.began for other in others]
     ends = sorted(other.ended for other in others)
     for write in writes:

@@ -214,7 +214,10 @@ def stale_reads(store: StoreLog) -> list[Reading]:
 
 
 def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:
-    """Return the replicas' successful reads in a time span that followed a write in that span."""
+    """Return the successful reads of replicas that could have been stale in a time span.
+
+    Such a read follows a write that was sent and acknowledged in that span.
+    """
     ends = (write.ended for write in store.writes if write.is_ok and write.began >= since)
     first_end = min(ends, default=until)
     reads = [read for read in store.reads if read.node in store.layout.replicas and not read.error]
@@ -276,7 +279,10 @@ def shards_of(store: StoreLayout) -> list[str]:
 
 
 def describe_origin(writes: Iterable[Operation], since: float, event: str = "the fault") -> str:
-    """Describe through which nodes some writes went, and when, relative to a fault or backup."""
+    """Describe which nodes some writes went through, and when they ended.
+
+    The times are relative to the start of an `event`, such as the fault or a backup.
+    """
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
     when = describe_moments(in_order, since)

@@ -86,7 +86,7 @@ def _total_s(losses: list[LostTime]) -> float:
 
 
 def load_for_waits(history: TrialHistory) -> MachineLoad:
-    """Return the load on the test machine for which a trial extends its timeouts.
+    """Return the load on the test machine that a trial allows for by extending its timeouts.
 
     Return no load for a system that collapses under load, since more time would not help.
     """

@@ -43,7 +43,10 @@ ROTTEN = "returned a byte that was corrupted on disk"
 
 @dataclass
 class _Object:
-    """The logged writes of one S3 object, since anything else last wrote to it."""
+    """The logged writes of one S3 object, from which its right content is known.
+
+    The record starts anew after a write with an unknown value, such as a probe's.
+    """
 
     writes: list[Operation] = field(default_factory=list)
     stores: dict[str, int] = field(default_factory=dict)
@@ -215,7 +218,7 @@ def _worst_of(reads: Sequence[_Judged]) -> _Judged:
 
 
 def _without_overtaken(readings: Sequence[_Judged]) -> list[_Judged]:
-    """Drop each outdated read of an S3 object that was repeated later in the same phase."""
+    """Drop each stale read of an S3 object if a later read in that trial phase got an answer."""
     kept = []
     answered = set()
     for judged in reversed(readings):

@@ -231,7 +231,10 @@ class _Rules:
 
     @property
     def _why_no_fault(self) -> str:
-        """Why a change to the user's data may not be the fault's doing; "" after a restart."""
+        """An innocent explanation for a change to the user's data, such as a client's request.
+
+        It is empty if a node of the store has restarted, since the fault is then the likely cause.
+        """
         return "" if self.check.has_restarted else "a client may have done that"
 
     def _unrestored(self) -> DatasetHarm | None:
@@ -309,7 +312,7 @@ class _Rules:
     def _is_refilled(self) -> bool:
         """Whether a wiped dataset is as large as before, as if a starting service refilled it.
 
-        A table that had only been seen to grow is refilled by its users, and not by a start.
+        It is false for an emptied table that had only been seen to grow: users have refilled that.
         """
         change = self.change
         has_as_many = (change.size_after or 0) >= change.held

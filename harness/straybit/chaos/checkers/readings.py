@@ -1,7 +1,7 @@
 """What each node of a store has shown of the workload's writes.
 
-The workload writes each key once. So the one value that `Register` would allow is that of the put,
-and comparing with it is all that is left of the model.
+The workload writes each key once. So `Register` would allow only the value of that write, and a
+plain comparison replaces it.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from straybit.chaos.history.operations import (
 
 MAX_EXAMPLES = 10
 USUAL_LAG_S = 2.0
-"""The age beyond which a write that a node gets shows that the node is catching up.
+"""If a write is older than this when it reaches a node, that node is catching up.
 
-Younger writes are always on their way.
+Some younger writes are always on their way.
 """
 
 
@@ -115,7 +115,7 @@ class StoreLog:
 
     @cached_property
     def restored(self) -> set[str] | None:
-        """The keys that were written before a backup's restore, and read back after it.
+        """The keys that a restored backup brought back, of those written before the restore.
 
         It is None if no node was read.
         """
@@ -163,9 +163,10 @@ class StoreLog:
         return {key: value for read in reads for key, value in _results_of(read) if key in keys}
 
     def count_vanishings(self, keys: Collection[str]) -> int:
-        """Return in how many separate reads one node lost further keys, for the worst node.
+        """Return on how many separate occasions some of the given keys vanished from a node.
 
-        Only those of the given keys count that the node had returned before.
+        A key vanishes if the node had returned it, and a later read lacks it.
+        The result is that of the node with the most such reads.
         """
         counts: Counter[str] = Counter()
         for node, by_number in self._reads.items():
@@ -205,7 +206,10 @@ class StoreLog:
         return audit
 
     def holdings(self, since: int, stage: TrialStage) -> dict[str, Reading]:
-        """Return, for each node, which writes before event number `since` it has shown since."""
+        """Return, for each node, the result of its last read-back of the workload's writes.
+
+        That covers the writes acknowledged before the event number `since`, and the reads after it.
+        """
         keys = [key for key, put in self.promised.items() if put.completed < since]
         holdings = {}
         for node in sorted(self._reads):
@@ -264,7 +268,7 @@ class _NodeView:
 class _AuditedNode(_NodeView):
     """Tracks a node's missing and wrong keys, and collects its last full read-back.
 
-    That is the one in the given phase of the trial, which begins at the event number `since`.
+    That read-back is in the given phase of the trial, and begins at the event number `since`.
     """
 
     def __init__(self, store: StoreLog, node: str, since: int, stage: TrialStage) -> None:

@@ -79,7 +79,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
 
 
 def outcome_if_logged(findings: TrialFindings) -> Outcome:
-    """Return the outcome that a valid trial would have if a check had logged the fault."""
+    """Return the outcome that a valid trial would have had if the system had logged the damage."""
     evidence = _evidence(findings, is_valid=True)
     return judge(msgspec.structs.replace(evidence, detected_by=("a check",)))
 

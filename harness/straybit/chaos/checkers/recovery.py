@@ -53,7 +53,7 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def broken_since(self) -> float:
-        """The moment from which the lower bound on the recovery time, `at_least_s`, counts."""
+        """The start time from which the lower bound on the recovery time is measured."""
         return (self.since or 0.0) if self.at_least_since is None else self.at_least_since
 
     def meets(self, limit_s: float) -> bool:
@@ -201,7 +201,10 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
 def without_data(
     bounds: RecoveryBounds, history: TrialHistory, times: Sequence[float]
 ) -> RecoveryBounds:
-    """Raise the lower bound on a recovery time to the last read that found data incomplete."""
+    """Return the bounds on a recovery time, corrected for reads that found data missing.
+
+    The recovery cannot have ended before the last of those `times`.
+    """
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
@@ -209,7 +212,10 @@ def without_data(
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:
-    """Return the last probe that failed in a recovery, and the next pass through the probes."""
+    """Return the two probe results between which the system recovered.
+
+    Those are the last failed probe, and the next pass through the probes. Either may be None.
+    """
     following = None
     for probes in reversed(rounds):
         for result in reversed(probes.results):

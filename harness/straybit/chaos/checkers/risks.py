@@ -1,4 +1,7 @@
-"""The kinds of harm in a trial. Unlike its outcome, the worst of them does not hide the others."""
+"""The kinds of harm in a trial.
+
+A trial's outcome names only the worst kind, but this module finds all of them.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Whether a node met the damage on its disk, and what it did about it.
+"""Whether a node read the bit rot on its disk, and what it did about it.
 
 Damage that nobody read proves nothing. The evidence of a read is a wrong answer, a check's notice,
-the kernel's word that the damaged page was read, or a read of the file that led to its repair.
+the kernel's report that the damaged page was read, or a read of the file that led to its repair.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class RotFindings:
         return lines
 
     def _is_overdue(self, probes: RotRound) -> bool:
-        """Return whether a check began after a node's time to catch up from bit rot was over."""
+        """Return whether probes began after a node's time to catch up from bit rot was over."""
         if probes.unhealthy or self.rot.is_control:
             return False
         load = load_for_waits(self._history)
@@ -104,9 +104,10 @@ class RotFindings:
         return ()
 
     def _served_before_reading(self, probes: RotRound) -> bool:
-        """Return whether a check found the node up before it had read its damaged file.
+        """Return whether probes found a node with bit rot up before it had read the damaged file.
 
-        That rules out a node that loads and replaces the file at every start, without verifying it.
+        If so, a later repair was caused by a read. Otherwise, the node may just load and replace
+        the file at every start, without verifying it.
         """
         is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
         return is_up and not probes.file.file_was_read and not probes.file.is_repaired
@@ -151,7 +152,7 @@ class RotFindings:
 
     @cached_property
     def repaired_at(self) -> float | None:
-        """When a node was first seen to have repaired its bit rot for good, and to work."""
+        """When a node was first seen working with its bit rot repaired, without a later relapse."""
         repaired_at = None
         for probes in self.rot.rounds:
             is_wrong = probes.reads_with(ReadResult.WRONG, ReadResult.MISSING)

@@ -15,10 +15,10 @@ from straybit.target import Step
 
 
 class Spread:
-    """Follows wrong values through successive states of a system.
+    """Tracks how wrong values spread between services, from repeated readings of their state.
 
     `receivers` are the services that receive the flipped messages.
-    `server` returns the server of a service; services on the same server count as one.
+    `server` returns the server of a service. A value that moves within one server has not spread.
     """
 
     def __init__(self, receivers: Iterable[str], server: Callable[[str], str] = str) -> None:
@@ -27,7 +27,7 @@ class Spread:
 
         # The latest state
         self.hops: dict[str, dict[str, int]] = {}
-        """For each wrong fact, how many hops each server that holds it is from a receiver."""
+        """For each wrong value, the hops from a flip's receiver to each server that holds it."""
 
         # All states so far
         self.all_damage: set[Damage] = set()
@@ -38,7 +38,7 @@ class Spread:
         self._damage_counts: list[int] = []
 
     def add(self, damages: Sequence[Damage], step: Step = None, *, at: float = 0.0) -> None:
-        """Record the wrong values that the services hold at one more check of their state."""
+        """Record the wrong values that one more reading of the services' state has found."""
         self.all_damage.update(damages)
         self._trace(damages, step or (), at)
         if step is not None:
@@ -61,7 +61,7 @@ class Spread:
 
     @property
     def half_life(self) -> int | None:
-        """How many message exchanges it took for half of the services' wrong values to go.
+        """How many message exchanges the services needed to correct half of their wrong values.
 
         The count starts when the most values were wrong. It is None if half never went away.
         """

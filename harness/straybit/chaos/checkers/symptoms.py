@@ -1,6 +1,6 @@
 """Check that a probe has noticed each outage.
 
-One that misses a node's absence would miss its return.
+A probe that does not notice that a node is down cannot show that it is back.
 
 Evidence about one node says nothing about another. So while something else could be the cause of
 a problem, that problem only counts for the nodes that it is about.
@@ -42,8 +42,8 @@ def symptoms_of(history: TrialHistory, outage: FaultPeriod) -> list[ProbeResult]
 def has_shared_symptom(history: TrialHistory, outage: FaultPeriod) -> bool:
     """Return whether the test's own probe failed while several faults kept nodes down at once.
 
-    The failure does not count for the given fault if the probe blamed only other nodes, or passed
-    again during that fault.
+    Such a failure counts as noticing the given fault, unless the probe blamed only other nodes, or
+    passed again during that fault.
     """
     others = {service for period in history.periods for service in period.services}
     is_shared = False
@@ -80,7 +80,10 @@ def unnoticed_outages(history: TrialHistory) -> list[str]:
 
 
 def unconfirmed_returns(history: TrialHistory) -> list[str]:
-    """Return the services that were down with others, and that no failed probe singled out."""
+    """Return the services whose return after a fault no probe can confirm.
+
+    They were down at the same time as other services, and no failed probe named them.
+    """
     outages = _without_own_symptom(history)
     return _services_of(outage for outage in outages if has_shared_symptom(history, outage))
 
@@ -150,7 +153,10 @@ def _other_causes(history: TrialHistory, outage: FaultPeriod, at: float) -> list
 
 
 def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) -> bool:
-    """Return whether each other fault that could fail a probe is one that keeps a node down."""
+    """Return whether a node's outage coincides only with other outages at a given time.
+
+    It is false if another cause, such as a fault on a link, could also have failed a probe.
+    """
     for other in _other_causes(history, outage, at):
         ended = math.inf if other.ended is None else other.ended
         # On a virtual clock, an earlier outage can end at the very time at which this one begins.

@@ -1,4 +1,4 @@
-"""Decide which of the things that an update has done to the user's values are losses.
+"""Decide which changes to the user's values in an update of the application are losses.
 
 A column that lacks some of its values has lost them.
 One that lacks all may have been dropped or encoded anew on purpose, which only the user knows.
@@ -22,7 +22,7 @@ ON_PURPOSE = "the update may have dropped them on purpose, or encoded them anew"
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateLoss:
-    """A loss of the user's data in an update of the application.
+    """A loss of the user's data in an update of the application to a new version.
 
     `predicate` describes the loss in words that follow the dataset's name.
     If there is an `excuse`, the test has no verdict.
@@ -48,7 +48,7 @@ def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
 
 
 def list_accepted(check: OwnDataCheck) -> list[ColumnLoss]:
-    """Return the columns that lost values in an update, and whose loss the user has accepted."""
+    """Return the columns that lost values in an application's update, if the user accepts that."""
     if (update := check.update) is None:
         return []
     losses = (loss for database in update.databases for loss in database.losses)

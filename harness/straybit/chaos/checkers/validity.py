@@ -105,7 +105,7 @@ def host_problems(history: TrialHistory) -> list[str]:
 
 
 def _may_hide_damage(history: TrialHistory) -> bool:
-    """Return whether a service that the test left down may have been harmed."""
+    """Return whether damage could be hidden in a service that the test has left down."""
     if not history.away:
         return False
     if history.compared:
@@ -133,7 +133,7 @@ def _delivery_problems(findings: TrialFindings) -> Iterator[str]:
 
 
 def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for earlier trials' damage that could hide the same damage in this one."""
+    """Yield a line if an earlier trial left damage that could hide the same damage in this one."""
     history = findings.history
     if history.ended is None or findings.is_harm_proven or findings.stays_broken:
         return
@@ -185,7 +185,7 @@ def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collecti
 
 
 def choose_retry(findings: TrialFindings) -> Retry:
-    """Return whether to repeat a trial without a verdict, and whether to slow it down."""
+    """Return whether to repeat a trial that has no verdict, and whether to run it more slowly."""
     history = findings.history
     if findings.crashed or history.limits_reached or history.why_not_outrun:
         return Retry.NEVER

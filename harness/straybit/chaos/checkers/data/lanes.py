@@ -1,4 +1,4 @@
-"""Reduce the writes of a trial to a lane for each node, as reports draw them."""
+"""Reduce the writes of a trial to a timeline for each node, as reports draw them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from straybit.chaos.checkers.readings import StoreLog
 from straybit.journal.data_checks import LaneKind, WriteFate, WriteLane, WriteRun
 
 MAX_SLOTS = 200
-"""The number of parts into which a long trial is divided."""
+"""The number of time slots into which the timeline of a long trial is divided."""
 MIN_SLOT_S = 0.25
 
 _RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}

@@ -1,4 +1,4 @@
-"""The findings of the usual workload, from the ledger of each store."""
+"""The findings of the default workload, from the ledger of each store."""
 
 from __future__ import annotations
 
@@ -134,9 +134,9 @@ class WriteOnceFindings(DataFindings):
     def describe_unseen_returns(self) -> Iterator[str]:
         """Describe the nodes that cannot be read after the fault, and so may have lost all data.
 
-        A node is left out if other probes show that it is back, and it may have a reason to refuse:
-        a damaged file, or a new role in a store where some nodes refused reads before the fault,
-        too.
+        A node is left out if other probes show that it is back, and it may have a reason to refuse
+        reads. One reason is a damaged file. Another is a new role, in a store where some nodes
+        refused reads before the fault, too.
         """
         history = self.history
         for log in () if history.away else self._logs:

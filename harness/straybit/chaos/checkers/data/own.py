@@ -61,7 +61,7 @@ class OwnDataFindings(DataFindings):
 
     @property
     def proven(self) -> list[DatasetHarm]:
-        """The proven harm to each of the user's tables or other datasets that has any."""
+        """The proven harm to the user's data, with one entry for each table or other dataset."""
         return [harm for harm in self._all if not harm.excuse]
 
     def _lines(self, *risks: Risk) -> list[str]:
@@ -104,14 +104,14 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return no problems, since the workload's checker already reports unreadable nodes."""
+        """Return no unreadable nodes for the user's data; the workload's checker reports those."""
         return []
 
     @override
     def read_times(self) -> list[float]:
         """Return the times of the reads that found harm to the user's own data.
 
-        Only those reads show that the recovery had not ended.
+        They raise the lower bound on the recovery time, which a read without harm must not do.
         """
         harmed = {harm.store for harm in self.proven}
         checks = [check for check in self.history.own_data if check.store in harmed]
@@ -135,12 +135,15 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_gaps(self) -> dict[str, str]:
-        """Return no gaps for the user's own data, since `add_to` reports them, even in storms."""
+        """Return an empty dict of gaps for the user's own data.
+
+        The method `add_to` puts those gaps into the report itself, even in storms.
+        """
         return {}
 
     @override
     def require(self, promise: Promise) -> None:
-        """Do nothing, since there are no promises about the user's own data."""
+        """Do nothing: promises, such as fresh reads, are never checked on the user's own data."""
 
     @override
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:

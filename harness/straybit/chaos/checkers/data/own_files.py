@@ -78,9 +78,11 @@ def count_compared(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def lacks_data(checks: Sequence[OwnDataCheck], *, is_in_use: bool) -> bool:
-    """Return whether a whole application was read, and had no rows and no file in any mount.
+    """Return whether an application has no data to test: no rows, and no files in mounts.
 
-    A file that keeps changing may be a log. It counts if the application `is_in_use` by a visitor.
+    This is false unless the files of its services were checked.
+    A file that keeps changing may be a log, so it counts as data only if the application
+    `is_in_use` by a visitor.
     """
     if not any(one.files for one in checks):
         return False

@@ -1,4 +1,4 @@
-"""What every workload's checker answers about a history."""
+"""The interface of the checkers that judge a workload's data in a trial's history."""
 
 from __future__ import annotations
 
@@ -81,7 +81,10 @@ class ReportContext:
     outcome: Outcome | None = None
     """The trial's outcome. Without it, no promise has a verdict."""
     counted: set[int] = field(default_factory=set)
-    """The events of the intact writes of earlier trials. This trial's are added to them."""
+    """The event numbers of the intact writes that earlier trials have already counted.
+
+    This trial's are added to them.
+    """
 
 
 class DataFindings(ABC):
@@ -101,7 +104,7 @@ class DataFindings(ABC):
     @property
     @abstractmethod
     def layouts(self) -> Sequence[StoreLayout]:
-        """The records of how the checked workload used each store on which it ran."""
+        """A record for each store of how this checker's workload has used it."""
 
     @property
     def has_checked(self) -> bool:
@@ -156,11 +159,11 @@ class DataFindings(ABC):
         """Return a problem for each node that could be read before the fault, but not after."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
-        """Describe the nodes that cannot be read, and that no other probe shows to be back."""
+        """Describe the nodes that are unreadable after a fault, unless a probe shows them back."""
         return ()
 
     def describe_stalls(self) -> Iterable[str]:
-        """Describe how the workload stalled while a node refused a file with bit rot.
+        """Describe how the workload's requests failed while a node refused a file with bit rot.
 
         The node may refuse the file, but that does not excuse these failures.
         """
@@ -172,7 +175,7 @@ class DataFindings(ABC):
 
     @abstractmethod
     def describe_escapes(self) -> Iterable[str]:
-        """Describe the harm that did not stay with the nodes that the faults hit."""
+        """Describe the harm to the workload's data that spread beyond the nodes that faults hit."""
 
     @abstractmethod
     def describe(self) -> tuple[Sequence[str], Sequence[str]]:
@@ -183,7 +186,7 @@ class DataFindings(ABC):
         """Return the parts of a workload's data that were not checked, each with the reason."""
 
     def stores_without(self, promise: Promise) -> Sequence[str]:
-        """Return the stores whose reads cannot show that a promise was broken, to skip them."""
+        """Return the stores on which a given promise cannot be checked, and so is skipped."""
         return ()
 
     @abstractmethod

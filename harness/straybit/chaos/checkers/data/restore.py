@@ -58,10 +58,10 @@ class RestoreFindings(DataFindings):
 
     @property
     def _of_stores(self) -> list[Restore]:
-        """The analyses of restored backups for stores that straybit wrote to directly.
+        """The analysis of the restored backup for each store that straybit wrote to directly.
 
-        Writes through an application are left out.
-        The checker of acknowledged writes requires those, whatever else was restored.
+        Writes through an application are left out, because the checker of acknowledged writes
+        requires them to be back, whatever else was restored.
         """
         return [one for one in self.restores if not one.log.layout.is_application]
 
@@ -121,7 +121,7 @@ class RestoreFindings(DataFindings):
 
     @property
     def _has_brought_own_data(self) -> bool:
-        """Whether restoring a backup brought back user data that new servers would not have."""
+        """Whether a restored backup brought back user data that a first start would not create."""
         changes = (change for check in self.history.own_data for change in check.changes)
         restored = (one for one in changes if one.was_restored or not one.was_seeded)
         return any(change.kept for change in restored)
@@ -240,7 +240,7 @@ class RestoreFindings(DataFindings):
 
     @override
     def require(self, promise: Promise) -> None:
-        """Do nothing, since stores make no promises that a test of a backup could assert."""
+        """Do nothing: promises, such as fresh reads, are never checked on a restored backup."""
 
 
 def _describe_holes(restore: Restore) -> str:

@@ -148,7 +148,7 @@ class TransactionFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return no problems, since the default workload already reports unreadable nodes."""
+        """Return no unreadable nodes for transactions; the default workload reports those."""
         return []
 
     @override

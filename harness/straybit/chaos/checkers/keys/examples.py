@@ -25,7 +25,7 @@ from straybit.outcome import Outcome
 MAX_VIOLATIONS = 7
 """How many violations are kept: enough for each kind of harm to a store, and each promise."""
 MAX_FAULTS = 3
-"""How many faults are drawn above the operations of a violation."""
+"""How many faults a report draws above the operations of a violation."""
 
 
 def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: float) -> HotKeyCheck:

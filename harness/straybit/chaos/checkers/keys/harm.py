@@ -83,10 +83,11 @@ class KeyFindings:
         ]
 
     def _describe_late_reads(self, key: str) -> str:
-        """Return a clause that counts a key's wrong reads after the time to catch up was over.
+        """Return a clause that says how many of a hot key's last reads were wrong, or "".
 
-        Return "" unless only some of those reads were wrong. In that case, a single example would
-        suggest that a write is gone, although only some replicas lack it.
+        Only the reads after the replicas' time to catch up count.
+        The clause is only for a mix of right and wrong reads. A single example would then suggest
+        that a write is gone, although only some replicas lack it.
         """
         log = self.store.keys[key]
         overdue_from = self.store.layout.overdue_from or math.inf
@@ -219,7 +220,7 @@ class _KeyAudit:
     def _find_return(self) -> tuple[Operation, ...]:
         """Return three reads that show a key's value disappearing and coming back, if any do.
 
-        Only the reads after the nodes' time to catch up count.
+        Only the reads count that came after the replicas' time to catch up.
         """
         may_vanish_again = any(
             isinstance(write.request, Delete) and write.status is Status.UNKNOWN

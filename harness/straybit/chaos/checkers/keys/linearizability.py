@@ -102,8 +102,9 @@ def find_impasse(operations: Sequence[Operation]) -> Operation | None:
 
 
 def _effects_of(operations: Sequence[Operation]) -> dict[int, _Write | _Check]:
-    """Return what each operation writes to a key or requires of its value, by list index.
+    """Return the effect of each operation on a key, for the linearizability search.
 
+    An effect writes a value, or requires one. The result is keyed by the operation's index.
     Operations that cannot affect linearizability, such as failed reads, are left out.
     """
     seen = {None, *(operation.result for operation in operations)}
@@ -128,7 +129,7 @@ class _Search:
         self._steps_left = max_steps
         self._worlds = [_World(None, 0, 0)]
         self._writes: list[tuple[int, int, _Write]] = []
-        """The end, the bit and the effect of each running write, in order."""
+        """The end time, bit mask and effect of each running write, in order."""
         self._checks: dict[int, _Check] = {}
         self._running = 0
         self._spares: dict[_Write, int] = {}
@@ -149,9 +150,10 @@ class _Search:
         return bit
 
     def end(self, bit: int) -> bool:
-        """End an operation in the linearizability search, and return whether an order remains.
+        """Process the end of an operation in the search for a linearizable order.
 
         The search drops each candidate state in which that operation has not taken effect.
+        Return whether any valid order is still possible.
         """
         least_used: dict[tuple[_Value, int], list[int]] = {}
         queue = deque(self._worlds)

@@ -33,7 +33,7 @@ class KeyLog:
         self._expires_at = expires_at
 
     def add(self, operation: Operation) -> None:
-        """Add a read or a write to the log of one hot key.
+        """Add a read or a write to the recorded operations of one hot key.
 
         Operations must be added in the order in which they began.
         """
@@ -54,11 +54,11 @@ class KeyLog:
         return operation.result if operation.listed is None else operation.listed.get(self.key)
 
     def is_fresh(self, read: Operation) -> bool:
-        """Return whether a read has found a value that no write had replaced by its beginning."""
+        """Return whether a read is fresh: no write had replaced its value before the read began."""
         return self._allows(read, began=read.invoked)
 
     def was_written(self, read: Operation) -> bool:
-        """Return whether a read of a key found nothing, or a value that it may once have had."""
+        """Return whether a read returned nothing, or a value that its key may once have had."""
         return self._allows(read, began=0)
 
     def _allows(self, read: Operation, *, began: int) -> bool:

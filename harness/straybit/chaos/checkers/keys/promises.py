@@ -181,9 +181,10 @@ class _Promise:
         return store.layout.name in names and not store.layout.reads_own_copies
 
     def broken_by_new_key(self) -> PromiseFindings | None:
-        """Return that the promise is broken if the default workload had a stale read, or None.
+        """Return the verdict `broken` if the default workload had a stale read, or else None.
 
-        That counts only if it reads the store through the same clients as the mixed workload.
+        Such a read counts against a store's promise only if it went through the same clients as the
+        mixed workload's reads.
         """
         for store in store_logs(self._history):
             if self.has_same_clients(store) and (stale := stale_reads(store)):
@@ -231,7 +232,7 @@ _Span = tuple[float, float]
 
 
 def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
-    """Return the time spans in which a read could show that a fault makes reads stale.
+    """Return the time spans in which a trial's faults could have caused stale reads.
 
     If a fault made every read fail, or lasts only a moment, its effects can only show after it.
     """
@@ -247,7 +248,10 @@ def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
 
 
 def _telling_reads(store: HotKeyLog, reads_of: _Reads, spans: Sequence[_Span]) -> list[Operation]:
-    """Return the reads during a fault that followed an acknowledged write in that fault."""
+    """Return the reads that could have been stale because of a fault.
+
+    Such a read follows a write to its key that was sent and acknowledged during that fault.
+    """
     telling = {}
     for log, (since, until) in itertools.product(store.keys.values(), spans):
         ends = (write.completed for write in log.writes if write.is_ok and write.began >= since)
@@ -274,7 +278,10 @@ def _unasked_nodes(
 
 
 def _has_waited(read: Operation, span: _Span) -> bool:
-    """Return whether a read failed during a time span, or took more than half of that span."""
+    """Return whether a fault held up a read, given the fault's time span.
+
+    That is so if the read failed during that span, or took more than half of it.
+    """
     since, until = span
     overlap_s = min(read.ended, until) - max(read.began, since)
     return overlap_s > (until - since) / 2 if read.is_ok else overlap_s >= 0

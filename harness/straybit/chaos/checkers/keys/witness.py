@@ -54,7 +54,7 @@ def _is_illegal(operations: Sequence[Operation]) -> bool:
 
 
 def _with_sources(log: KeyLog, proof: Sequence[Operation]) -> list[Operation]:
-    """Return the operations that disprove linearizability, plus the writes that they read.
+    """Return the operations that disprove linearizability, plus the writes of the values read.
 
     Other writes that were already overwritten before the first of those reads are left out.
     """

@@ -68,7 +68,7 @@ class TopicFindings:
 
     @property
     def bypassed(self) -> dict[str, set[str]]:
-        """For each node, the messages that a flip may have changed there, but that went unread.
+        """For each broker node, the messages whose copy there may be flipped, and was never read.
 
         Only other nodes delivered those messages to the consumers.
         """
@@ -128,7 +128,7 @@ class TopicFindings:
         return first
 
     def placed(self) -> Iterator[tuple[Place, LoggedMessage]]:
-        """Yield each sent message that was seen in the log, with its partition and offset."""
+        """Yield each sent message seen in the broker's log, with its partition and offset."""
         for message in self.sightings:
             if message.offset is not None and message.key in self.sent:
                 yield (message.partition, message.offset), message
@@ -185,7 +185,7 @@ class TopicFindings:
     def undelivered(self) -> set[str]:
         """The keys of the acknowledged messages that no consumer received in time.
 
-        Messages that are already known to be changed, or gone from the log, are left out.
+        Messages that are already known to be changed, or gone from the broker's log, are left out.
         """
         batches = (messages for request, messages in self._due() if not request.was_delivered)
         keys = {message.key for messages in batches for message in messages}

@@ -78,7 +78,7 @@ class Case:
 
     @property
     def size(self) -> tuple[int, int]:
-        """The numbers of transactions and operations in an anomaly's example; fewer read better."""
+        """The size of an anomaly's example: its numbers of transactions and of operations."""
         return len(self.transactions), sum(len(one.steps) for one in self.transactions)
 
 

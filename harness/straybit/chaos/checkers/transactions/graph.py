@@ -11,7 +11,7 @@ from straybit.chaos.checkers.transactions.lists import Lists, Values
 from straybit.chaos.history.operations import Operation
 
 Graph = dict[int, dict[int, Dependency]]
-"""The dependencies of each transaction on later ones, keyed by their starting events."""
+"""For each transaction, the ones that must follow it. A transaction's id is its first event."""
 
 
 class GraphBuilder:
@@ -60,7 +60,7 @@ class GraphBuilder:
             self._link(writers[order[-1]], writer, Link.WRITE_WRITE, key)
 
     def _add_reads(self, transaction: Operation) -> None:
-        """Add to the graph the dependencies on other transactions that one's reads reveal.
+        """Add the dependencies that a transaction's reads reveal to the dependency graph.
 
         A read after the transaction's own append only repeats the order of the writes, and is
         skipped.

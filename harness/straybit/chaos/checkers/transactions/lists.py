@@ -44,7 +44,7 @@ class Lists:
 
     @cached_property
     def lacking(self) -> dict[str, list[tuple[int, int]]]:
-        """For each node, the committed appends that it lacked in the end, as list key and value."""
+        """For each node, the committed appends that its final read lacked, as (list key, value)."""
         shown_at: dict[int, int] = {}
         for key, by_node in self.last_reads.items():
             for audit, values in by_node.values():
