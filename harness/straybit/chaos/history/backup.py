@@ -6,7 +6,10 @@ import msgspec
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
-    """The numbers of old and new files in a backup folder when a test destroyed the data."""
+    """How many files in the backup folder a test's backup has written, and how many are older.
+
+    They are counted when the test destroys the data.
+    """
 
     path: str
     old_files: int
@@ -46,6 +49,6 @@ class BackupRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     restored_files: int = 0
     """How many files the restore has put into the volumes of the services that are no stores."""
     lacks_restart: bool = False
-    """Whether the last restart was skipped, because the application was too slow to work."""
+    """Whether the restart after the restore was skipped, as the application took too long."""
     restored_event: int = 0
     """The event at which the restore commands ended; 0 until then."""

@@ -310,7 +310,7 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     swept: int = 0
     """How many keys of earlier rounds were read and found intact, and so are not in the log."""
     oldest_swept_at: float | None = None
-    """When the oldest write of the swept keys ended, if they were written once."""
+    """When the oldest write counted in `swept` ended; only for keys that are written once."""
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
     overdue_from: int | None = None

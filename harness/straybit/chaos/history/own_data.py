@@ -92,7 +92,7 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     was_seeded: bool = False
     """Whether the new server already had the whole dataset before the restore."""
     was_restored: bool | None = None
-    """Whether the restore rewrote any item of a seeded dataset.
+    """Whether the restore rewrote any item of a dataset that the new server already had.
 
     It is None if the items have no versions.
     """
@@ -250,7 +250,7 @@ class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The application's services and jobs that started during a trial, apart from stores."""
+    """Which of the application's callers and jobs started during a trial."""
 
     started: tuple[str, ...] = ()
     why_unread: str = ""
@@ -262,7 +262,7 @@ class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     databases: tuple[DatabaseValues, ...] = ()
     accepted: tuple[str, ...] = ()
-    """The names in `accept_gaps`."""
+    """The names of the changes that the user accepts in `accept_gaps`."""
     unread_place: str = ""
     """A place to which values may have moved, and that could not be read.
 
@@ -316,11 +316,11 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     It is None for files, and in the histories of earlier versions.
     """
     is_restored: bool = False
-    """Whether the data was lost in a disaster, and this is about its restore."""
+    """Whether a `Disaster` destroyed the data, so that this check is about its restore."""
     missing_log: MissingLog | None = None
     objects: ObjectCheck | None = None
     not_compared: str = ""
-    """The other things that the restore of such a store may lack, and that were not compared."""
+    """What else a restore of this store may lack unnoticed, such as `its accounts`."""
     update: UpdateCheck | None = None
     """What an update did to the values; None without an update.
 

@@ -77,7 +77,10 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     diagnosis: Cause | None = None
     """A flaw in the set-up that the fault revealed, and that would explain any harm."""
     obstacle: Cause | None = None
-    """What has kept a service from working again. Unlike the `diagnosis`, it explains no loss."""
+    """What has kept a service from working again.
+
+    Unlike the `diagnosis`, it explains no loss of data.
+    """
 
     @property
     def emptied_services(self) -> tuple[str, ...]:
@@ -105,7 +108,10 @@ class Halt(msgspec.Struct, frozen=True):
     reason: str
     since: float
     exited: tuple[str, ...] = ()
-    """The services and jobs whose exits have caused it. No load of the machine explains those."""
+    """The services and jobs whose exits have stopped the operation.
+
+    A busy machine cannot explain an exit.
+    """
 
 
 class CommandPeriod(msgspec.Struct, frozen=True):
@@ -336,7 +342,7 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
     collapses_under_load: bool = False
     """Whether a busy machine can break the system for good.
 
-    It then needs slower motion, not more time.
+    More time does not help such a system; the trial must run in slow motion.
     """
     stalls_change_state: bool = False
     """Whether a stall alone can change the system's state, for example by an election."""
@@ -352,7 +358,7 @@ class WriteTrace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TrialHistory(msgspec.Struct, kw_only=True):
-    """The history of one trial, or of one `expect_recovery`."""
+    """Everything that one trial, or one call of `expect_recovery`, did and observed."""
 
     schema: int = SCHEMA
 
@@ -375,7 +381,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     available_within_s: float | None = None
     """The time limit that the test gave to `expect_available`."""
     dependents_within_s: float | None = None
-    """The time within which the dependents had to work during the fault, if the test set one."""
+    """The time within which the callers had to work during the fault, if the test set one."""
 
     # The system before the faults
     start: float = 0.0
@@ -416,7 +422,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     recovery: RecoveryStart | None = None
     had_aftershock: bool = False
     audited_aftershock: bool = False
-    """Whether the workload's data was read again after the aftershock, being intact before."""
+    """Whether the workload's data was intact, and so was read again after the aftershock."""
     ended: float | None = None
 
     # What was seen
@@ -452,7 +458,10 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     sent_on: tuple[SentOn, ...] = ()
     notices: list[Notice] = []
     other_messages: dict[str, bool] = {}
-    """For each noticed message that another trial changed, whether that was during this trial."""
+    """The messages that an error report names, and that another trial's flip has changed.
+
+    The value says whether that flip happened during this trial.
+    """
     exits: tuple[Exit, ...] = ()
     dead: tuple[str, ...] = ()
     """The nodes that had exited by the end of the recovery, and that were not coming back."""
@@ -492,7 +501,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def usual_layouts(self) -> list[StoreLayout]:
-        """The records of how the default workloads, of keys and messages, used each store."""
+        """For each store, the record of how its default workload, of keys or messages, used it."""
         return [layout for layout in self.workloads if layout.model.is_usual]
 
     @property
@@ -503,7 +512,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def links(self) -> list[str]:
-        """The links on which the trial's faults wait for traffic."""
+        """The links whose traffic the trial's faults, such as flips, are applied to."""
         return sorted({link for period in self.faults for link in period.links})
 
     @property

@@ -73,7 +73,7 @@ class RotRead(msgspec.Struct, frozen=True):
 
 
 class RotRound(msgspec.Struct, frozen=True, kw_only=True):
-    """One pass of checks after bit rot: health probes, the damaged file's status, and reads."""
+    """One pass of probes after bit rot: the nodes' health, the file's status, and reads."""
 
     began: float
     ended: float
@@ -84,7 +84,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the damaged node has exited, and is not coming back."""
 
     def reads_with(self, *results: ReadResult) -> list[RotRead]:
-        """Return the reads in this check after bit rot that had one of the given results."""
+        """Return the reads in this pass of probes after bit rot that had one of these results."""
         return [read for read in self.reads if read.result in results]
 
     @property
@@ -94,7 +94,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A sentence for each probe and each read that failed in this check after bit rot."""
+        """A sentence for each health probe and each read that failed in this pass after bit rot."""
         failures = (read for read in self.reads if read.has_failed)
         return (*self.unhealthy, *map(str, failures))
 
@@ -127,5 +127,5 @@ class RotHistory(msgspec.Struct, kw_only=True):
 
     @property
     def is_down(self) -> bool:
-        """Whether the node with bit rot had exited for good when it was last checked."""
+        """Whether the node with bit rot had exited for good when it was last probed."""
         return bool(self.rounds) and self.rounds[-1].is_down

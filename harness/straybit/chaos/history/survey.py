@@ -7,7 +7,7 @@ from enum import StrEnum
 import msgspec
 
 SINGLE_COPY = "is on only one node"
-"""The flaw of a dataset that has a single copy, in the same form as `volatility`."""
+"""The phrase for a dataset that has only one copy, in the same form as `volatility`."""
 
 
 class NodeRole(StrEnum):
@@ -82,7 +82,7 @@ class StoreSurvey(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     exempt_count: int = 0
     """How many further datasets the description exempts."""
     new_dataset: Dataset | None = None
-    """In a store without datasets, the nameless one that default settings would create."""
+    """For a store without datasets, a nameless one with the default settings."""
     why_no_datasets: str = ""
     """The error that kept some datasets from being listed."""
 

@@ -1,4 +1,7 @@
-"""What an update has done to the values of the user's data. These records have no contents."""
+"""What an update of the application has done to the values of the user's data.
+
+These records have none of the values themselves.
+"""
 
 from __future__ import annotations
 
@@ -6,9 +9,9 @@ import msgspec
 
 
 def name_change(owner: str, place: str) -> str:
-    """Return the name that users list in `accept_gaps` to accept a change from an update.
+    """Return the `accept_gaps` entry that accepts a change made by an application's update.
 
-    `place` is the table, column, folder or page that the application's update has changed.
+    `place` is the table, column, folder or page that the application's new version has changed.
     """
     return f"update:{owner}:{place}"
 
@@ -33,14 +36,17 @@ class ColumnLoss(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def place(self) -> str:
-        """The name of the column that lost values, or of its table if that lost them all."""
+        """The name of the column that lost values in an application's update.
+
+        If its whole table lost all values, it is the name of that table.
+        """
         return self.table if self.is_of_table else f"{self.table}.{self.column}"
 
 
 class HiddenValues(msgspec.Struct, frozen=True):
-    """A web page that no longer shows `count` of its `total` values after an update.
+    """A web page that shows fewer of the user's values after an update of the application.
 
-    The values are still stored.
+    It no longer shows `count` of its `total` values, although they are still stored.
     """
 
     service: str
@@ -75,5 +81,8 @@ class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
 
     @property
     def lost(self) -> int:
-        """How many of a database's values can no longer be found anywhere after an update."""
+        """How many of a database's values were lost when the application got a new version.
+
+        They can no longer be found anywhere in its data.
+        """
         return sum(loss.count for loss in self.losses)

@@ -6,7 +6,7 @@ import re
 from pathlib import PurePath
 
 APPLICATION = "the application"
-"""The name of the dependent that the visitor probes: the whole application."""
+"""The name under which probes report the whole application, which the visitor tests."""
 VISITOR = "visitor"
 """The name that means the visitor in commands, unless a service has that name."""
 _NAME = re.compile(rf"{VISITOR}(?:/(?P<subject>[\w.-]+))?")
