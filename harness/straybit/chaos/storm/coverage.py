@@ -73,10 +73,10 @@ def untimed_rounds(storm: StormRecord) -> dict[int, str]:
 
 
 def telling_rounds(storm: StormRecord) -> list[int]:
-    """Return the numbers of the rounds with faults that count towards a storm's verdict.
+    """Return the numbers of the storm rounds that count when judging if most have a verdict.
 
-    Rounds that only kill nodes and restart them at once would outnumber the others, so they count
-    only if there are no others.
+    Only rounds with faults count. Those that only kill nodes and restart them at once would
+    outnumber the others, so they count only if there are no others.
     """
     with_faults = [round_ for round_ in storm.rounds if round_.kinds]
     long = [round_ for round_ in with_faults if not round_.is_quick]

@@ -32,7 +32,7 @@ LEAD_IN_S = 1
 """How long the workload runs before the first fault, and after a node is back."""
 ROUND_SIZES = (1, 2, 2, 2, 3)
 QUICK_AIMS = (Aim.LEADER, Aim.NODE, Aim.EVERYBODY, Aim.EVERYBODY)
-"""The victims from which quick kills are drawn.
+"""The choices of target nodes from which quick kills are drawn.
 
 Killing all nodes takes hardly longer than killing one.
 """
@@ -194,7 +194,7 @@ class _Drawer:
         return [*finished, *steps]
 
     def _overlap(self, steps: Sequence[DrawnStep], kind: FaultKind) -> list[DrawnStep]:
-        """Return a round's planned faults, plus one that begins in the middle of the last.
+        """Return a storm round's faults, plus a new one that begins halfway through the last fault.
 
         Return an empty list if every node already has a fault at that time.
         """

@@ -25,9 +25,9 @@ class Failover:
         self._successors: set[str] = set()
 
     def has_happened(self) -> bool:
-        """Return whether a former follower was the leader at this call and the previous one.
+        """Return whether a follower has taken over as the leader of the store.
 
-        By the second call, the new leader has had time to take writes.
+        It must have led at the previous call, too, so that it has had time to take writes.
         """
         earlier, self._successors = self._successors, self._leaders_among(self._followers)
         return bool(earlier & self._successors)

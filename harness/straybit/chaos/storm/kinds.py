@@ -62,7 +62,7 @@ class FaultKind:
     takes_group: bool = True
     """Whether the fault can take a group's name for all its nodes.
 
-    Otherwise, that name would only mean the group's links to other services.
+    If not, a group's name would make the fault hit only the group's links to other services.
     """
     is_solo: bool = False
     """Whether this kind needs a round of its own.

@@ -21,7 +21,7 @@ from straybit_faults.flip import FlipIdError
 
 @dataclass(frozen=True)
 class RoundPlan:
-    """The timed faults of one round of a storm, and their form as the source of a test."""
+    """The timed faults of one storm round, and what is needed to print them as a test."""
 
     steps: Sequence[Step] = ()
     source: PlanSource | None = None
@@ -137,7 +137,7 @@ class DrawnPlans:
                 yield RoundPlan(steps, source, [step.kind for step in drawn], failover)
 
     def _failover_after(self, step: DrawnStep, order: Sequence[str]) -> Failover | None:
-        """Return a `Failover` that ends a fault early once a new leader is up, or None.
+        """Return a `Failover`, which ends a storm's fault once a new leader is up, or None.
 
         Faults that the test has named always last for their full time.
         """

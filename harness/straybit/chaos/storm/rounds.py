@@ -55,7 +55,7 @@ class Rounds:
         self._histories: dict[int, TrialHistory] = {}
         self._packed_logs: dict[int, bytes] = {}
         self.retry = Retry.NEVER
-        """Whether slower motion could give a verdict to the rounds that have none."""
+        """Whether running in slow motion could give a verdict to the rounds that have none."""
         self._record = record
         self._site = site
         self._trials = trials
@@ -116,7 +116,7 @@ class Rounds:
         return round_
 
     def _has_other_cause(self, since: float, *, load: str) -> bool:
-        """Return whether a resource limit or the test machine may be blocking a storm round."""
+        """Return whether a resource limit or the test machine may keep a storm from going on."""
         system = self._site.system
         assert system is not None, "rounds have run on it"
         last = self._histories[max(self._histories)]

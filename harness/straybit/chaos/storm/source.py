@@ -49,7 +49,7 @@ class PlanSource:
     steps: Sequence[Step]
     leader_among: Sequence[str] = ()
     store: str | None = None
-    """The argument of `cluster.leader`."""
+    """The store name to pass to `cluster.leader`."""
 
 
 class _Expression(str):

@@ -146,7 +146,7 @@ class StormTrial:
     def _has_time_to_open(self) -> bool:
         """Return whether a storm has time for one more of the quick kills that it begins with.
 
-        Those leave half of a short storm to the other kinds of fault, if it has any.
+        If the storm has other kinds of fault, those kills may take at most half of its time.
         """
         record = self.record
         return len(record.kinds) == 1 or 2 * self._rounds.elapsed_s() < (record.seconds or 0.0)
@@ -225,7 +225,10 @@ class StormTrial:
             self._void(f"{doubt}\n{self._site.system.probe_advice}".strip())
 
     def expect_outage(self, *, at_most_s: float | str) -> None:
-        """Check `Trial.expect_outage` in each round. Most of them must have a verdict."""
+        """Assert that no round of the storm had a longer outage of writes than `at_most_s`.
+
+        This is `Trial.expect_outage` for each round. Most rounds must have a verdict.
+        """
         if not self.record.rounds:
             raise UnsupportedError("call expect_outage after the `with` block")
         limit_s = to_seconds(at_most_s) * self._trials.system.slow_motion
@@ -243,27 +246,45 @@ class StormTrial:
             self._void(doubt)
 
     def expect_fresh_reads(self) -> None:
-        """Check `Trial.expect_fresh_reads` in each round. Most of them must have a verdict."""
+        """Assert that no read missed an acknowledged write in any round of the storm.
+
+        This is `Trial.expect_fresh_reads` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
-        """Check `Trial.expect_fresh_listings` in each round. Most must have a verdict."""
+        """Assert that no listing of keys missed an acknowledged write in any round of the storm.
+
+        This is `Trial.expect_fresh_listings` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.FRESH_LISTINGS)
 
     def expect_linearizable(self) -> None:
-        """Check `Trial.expect_linearizable` in each round. Most must have a verdict."""
+        """Assert that reads and writes were linearizable in each round of the storm.
+
+        This is `Trial.expect_linearizable` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.LINEARIZABILITY)
 
     def expect_no_duplicates(self) -> None:
-        """Check `Trial.expect_no_duplicates` in each round. Most must have a verdict."""
+        """Assert that no write was applied twice in any round of the storm.
+
+        This is `Trial.expect_no_duplicates` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.NO_DUPLICATES)
 
     def expect_in_order(self) -> None:
-        """Check `Trial.expect_in_order` in each round. Most must have a verdict."""
+        """Assert that brokers kept messages in order in each round of the storm.
+
+        This is `Trial.expect_in_order` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.IN_ORDER)
 
     def expect_isolation(self, level: str | None = None) -> None:
-        """Check `Trial.expect_isolation` in each round. Most must have a verdict."""
+        """Assert that transactions kept to an isolation level in each round of the storm.
+
+        This is `Trial.expect_isolation` for each round. Most rounds must have a verdict.
+        """
         self._expect(Promise.of_level(level))
 
     def _expect(self, promise: Promise) -> None:
