@@ -26,10 +26,11 @@ def add_lines(project, output):
 
 def steps_in(output):
     """Return the last commands that are printed in place of `up`."""
-    *_, steps = re.findall(r"^ +mkdir .* &&\n(?:.* &&\n)+.*", output, re.MULTILINE)
+    *_, steps = re.findall(r"^ +(?::|mkdir) .* &&\n(?:.* &&\n)+.*", output, re.MULTILINE)
     return steps
 
 
 def run_steps(project, output, *, exit_codes=(0,)):
-    """Paste those commands into a shell."""
-    return project.run(f"sh -c {shlex.quote(steps_in(output))}", exit_codes=exit_codes)
+    """Paste those commands into the user's shell, whose variables do not lead to a running copy."""
+    shell = f"env -u COMPOSE_FILE COMPOSE_PROJECT_NAME={project.name} sh"
+    return project.run(f"{shell} -c {shlex.quote(steps_in(output))}", exit_codes=exit_codes)

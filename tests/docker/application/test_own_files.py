@@ -155,7 +155,9 @@ def test_the_line_of_the_failure_exempts_a_folder(start):
     assert notes.count("/srv/uploads") == 1
 
 
-def test_a_new_volume_that_hides_uploads_is_named_with_commands_that_keep_them(start, project):
+def test_a_new_volume_that_hides_uploads_is_named_with_commands_that_keep_them(
+    start, project, monkeypatch
+):
     """The user has added the volume that a failure suggests, but has not run `up` yet."""
     project.write(gallery(uploads="/srv/uploads"), volumes={"data": {}})
     upload_in_original(project)
@@ -164,7 +166,10 @@ def test_a_new_volume_that_hides_uploads_is_named_with_commands_that_keep_them(s
     assert "Your next `up` loses 1 file" in gaps_of(cluster)
 
     unsaved = cluster._site.system.backend.find_unsaved(has_failed=False)
-    run_steps(project, "\n".join(describe_steps(unsaved)))
+    steps = "\n".join(describe_steps(unsaved))
+    assert "agree to it with `GO_AHEAD=yes`" in steps, "the new volume is a pending update"
+    monkeypatch.setenv("GO_AHEAD", "yes")
+    run_steps(project, steps)
     found = project.run(f"{original_of(project)} exec -T web find /srv/uploads -type f")
     assert found.startswith("/srv/uploads/2027/01/photo-")
 
