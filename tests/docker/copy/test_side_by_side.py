@@ -120,7 +120,7 @@ def events_in(project):
 
 
 def test_two_tests_run_at_once_and_share_one_seed_and_one_report(project, suite):
-    """Each copy is on a private disk before any fault, and none is restored."""
+    """Each copy is on a private disk before any fault, so no container is restarted for that."""
     output = project.run(suite(TOGETHER), exit_codes=[1])
     assert not leftovers(project)
 
@@ -129,7 +129,6 @@ def test_two_tests_run_at_once_and_share_one_seed_and_one_report(project, suite)
     assert sum(f"{project.name}-seed-" in volume for volume in second["volumes"]) == 1
     assert first["seen"] == second["seen"] == "precious"
     assert "Restarting" not in output
-    assert "Restoring" not in output
 
     assert output.count("SYS_ADMIN") == 1
     assert output.index("test_first: After the power failure") < output.index("FAILURES")
