@@ -30,8 +30,9 @@ class RestoreWitness(Protocol):
         """Read the data of nodes that started with empty volumes, before a restore fills them."""
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """Read the data restored from a backup, before any service except `writer` uses it.
+        """Read the data just restored from a backup, before the application can change it.
 
+        `writer` is a service that had to run during the restore.
         `file_count` is how many files the restore wrote to volumes of services that are not stores.
         """
 
@@ -56,7 +57,7 @@ class Drill(Examiner, Protocol):
         """
 
     def prepare_store(self) -> str:
-        """Make the stores behave as they would with much data, before a backup is tested.
+        """Prepare the stores for a backup's test, so that they act like large, slow ones.
 
         Return why that failed, or "".
         """
@@ -77,7 +78,10 @@ class Drill(Examiner, Protocol):
         """
 
     def inspect_folder(self) -> FolderChange | None:
-        """Count the old and the new files in the backup folder, or return None without one."""
+        """Count the files in the backup folder that predate the backup, and those it wrote.
+
+        Return None if the description names no backup folder.
+        """
 
     def describe_archive(self) -> str:
         """Return what a node says is wrong with the archiving of its write-ahead log, or ""."""

@@ -80,9 +80,10 @@ class ManualFaults:
             self._is_timed = was_timed
 
     def _waits_for(self, members: Collection[object]) -> bool:
-        """Return whether to wait until each of these nodes is ready after starting it.
+        """Return whether a restart of these nodes should block until they are ready.
 
-        A member of a group may not become ready without the others.
+        It does so only for a single node, and not while a recovery is being timed.
+        A member of a group may not become ready without the other members.
         """
         return not self._is_timed and len(members) == 1
 

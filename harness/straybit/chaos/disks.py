@@ -75,11 +75,11 @@ class FileDamage(ABC):
 
     @abstractmethod
     def read(self) -> Sequence[RotRead]:
-        """Read the data stored before a file was damaged, also through that file's node."""
+        """Read the data that was stored before bit rot, through the damaged node and others."""
 
     @abstractmethod
     def find_copies(self) -> Mapping[str, str]:
-        """Return, for each other node to which bit rot has spread, one file that has it."""
+        """Return a damaged file of each node to which bit rot has spread from the first node."""
 
     def is_down(self) -> bool:
         """Return whether the node with a damaged file has exited, and is not coming back."""
@@ -128,7 +128,7 @@ class NodeDisks(ABC):
         """
 
     def keeps_writes(self, node: str, path: str) -> bool:
-        """Return whether a file is known to hold writes made through the application."""
+        """Return whether a node's file is known to hold data saved through the application."""
         return False
 
     @abstractmethod
@@ -166,7 +166,10 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def find_elsewhere(self, node: str, pattern: str) -> str:
-        """Return a file outside a node's disks to which it wrote a pattern's match, or ""."""
+        """Search the files that a node wrote outside its volumes for a regular expression.
+
+        Return the path of a file that matches, or "".
+        """
 
 
 class Disks:
@@ -201,7 +204,10 @@ class Disks:
         return None
 
     def why_unwritten(self, service: str) -> str:
-        """Return why no write through the application would reach a service's volume, or ""."""
+        """Return why a test that saves data through the application cannot test a service's disk.
+
+        Return "" if such writes would reach the service's volume.
+        """
         return "only a compose file has an application"
 
     @property

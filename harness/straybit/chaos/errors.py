@@ -82,7 +82,7 @@ class EarlyLossError(LateHarmError):
 
 
 class LaggingReplicaError(EarlyLossError):
-    """An error for a replica that lacked writes which the others had, before any fault began.
+    """An error for a replica that lacked writes before any fault, although its peers had them.
 
     Only load on the machine can excuse that.
     """

@@ -9,7 +9,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class Examiner(Protocol):
-    """An object that looks for the causes of harm in the containers that one fault touched.
+    """An object that diagnoses why a fault did harm, by examining the containers that it hit.
 
     A subclass overrides the methods that it can answer.
 

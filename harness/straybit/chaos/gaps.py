@@ -43,7 +43,7 @@ class Gap:
 
     @classmethod
     def of_data(cls, owner: str, place: str, sentence: str) -> Gap:
-        """Return the gap for a folder or a table whose data a test could not check.
+        """Return a record (a gap) that a test could not check a folder or a table for loss.
 
         Without a `place`, the gap is about all data of the store or service `owner`.
         """

@@ -70,9 +70,9 @@ class Tracer(Protocol):
 
 
 class PendingUpdate(NamedTuple):
-    """The result of looking for a pending update of the application.
+    """The result of checking whether `docker compose up` would change the application.
 
-    `sentence` describes the update, and `gaps` are what prevents a rehearsal of it.
+    `sentence` describes that update, and `gaps` are what keeps straybit from testing it.
     """
 
     is_pending: bool
@@ -107,7 +107,7 @@ class InstrumentedSystem(System):
         return self
 
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """Prepare for more flips, in a trial that is running already."""
+        """Prepare the system's traffic for flips that a test adds to a running trial."""
 
     def note_disturbance(self) -> None:
         """Tell the system under test that a fault has begun or ended."""
@@ -120,9 +120,9 @@ class InstrumentedSystem(System):
         return bool(self.backend.away())
 
     def has_unsent_traffic(self) -> bool:
-        """Return whether a trial must send more S3 uploads even after every flip has happened.
+        """Return whether a trial has yet to send some of the kinds of S3 upload that it planned.
 
-        If so, it keeps calling `drive`.
+        If so, it keeps calling `drive`, even after every flip has happened.
         That is never so without `checksum=`, since the test may mean only its own client's uploads.
         """
         has_unsent_kinds = self.uploads is not None and self.uploads.has_unsent_kinds
@@ -152,7 +152,7 @@ class InstrumentedSystem(System):
         return ()
 
     def watch_update(self) -> UpdateWatch | None:
-        """Read the values in the user's tables and files, to compare them after an update."""
+        """Read the user's tables and files, to compare them after an update of the application."""
         return None
 
     def find_dead(self, since: float) -> Sequence[str]:
@@ -205,7 +205,7 @@ class InstrumentedSystem(System):
         raise UnsupportedError("an update needs the containers of a compose file")
 
     def describe_pending_update(self) -> str:
-        """Return a sentence if the next `docker compose up` would change the user's system."""
+        """Describe what the next `docker compose up` would change, or return "" for nothing."""
         return ""
 
     def find_defects(self) -> Sequence[Defect]:
@@ -221,8 +221,14 @@ class InstrumentedSystem(System):
         return ()
 
     def limits_reached(self, since: float) -> Sequence[str]:
-        """Return a sentence for each resource limit that straybit may have made a container hit."""
+        """Return a sentence for each resource limit that a container has hit since a given time.
+
+        straybit's own work may be what made the container reach it.
+        """
         return ()
 
     def remember_damage(self) -> None:
-        """Save a note of the system's wrong data, if that can outlast the current run."""
+        """Record on disk which of the system's data is wrong, so that later runs know of it.
+
+        This is only for a system whose data outlasts the current run.
+        """

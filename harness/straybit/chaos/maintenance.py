@@ -19,7 +19,7 @@ class NewContainers(Examiner, Protocol):
     """
 
     def prepare(self) -> None:
-        """Move the cluster to disks that may be damaged, before its containers are replaced.
+        """Prepare the cluster for the replacement of its containers, which may lose data.
 
         Raises InvalidTrial and FlipIdError.
         """
@@ -160,7 +160,10 @@ class Maintenance:
         return ""
 
     def examine_stop(self, node: str) -> Examiner | None:
-        """Return an object that can explain harm from the way a node just stopped, or None."""
+        """Return an object that tells whether a node's latest stop was unclean, and why.
+
+        Return None if the target cannot tell.
+        """
         return None
 
     def quote_log(self, node: str) -> str:
@@ -168,7 +171,7 @@ class Maintenance:
         return ""
 
     def image_change(self, nodes: Sequence[str], image: str, fault: str) -> ImageChange:
-        """Return an operation that moves the given nodes to another container image."""
+        """Return an operation that upgrades the given nodes to another container image."""
         raise _needs_containers(fault)
 
     def recreation(self, nodes: Sequence[str], fault: str) -> Recreation:

@@ -42,7 +42,7 @@ class ClusterNetwork(Protocol):
 
 
 class NetworkToxic(Fault):
-    """A proxy fault (a toxic), such as latency, that a test applies with `cluster.toxic`.
+    """A fault, such as latency, that a test makes a proxy apply by calling `cluster.toxic`.
 
     `applied` comes from `ClusterNetwork.toxic`.
     """
@@ -65,9 +65,9 @@ class NetworkToxic(Fault):
 
     @override
     def receipts(self) -> list[str]:
-        """Return, as this fault's receipts, a line for each link on which the proxy lists it.
+        """Return the proof that a proxy fault is in place: a line for each link that lists it.
 
-        Toxiproxy only confirms that it has a toxic.
+        Toxiproxy only confirms that it has such a fault (a toxic), and not that it has acted.
         """
         return [" ".join(toxic) for toxic in self.listed]
 

@@ -94,14 +94,14 @@ class Site:
     admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
     learn_application: Callable[[Store], None] | None = None
-    """Tries out a user's store that stands for a whole application. Raises TargetError."""
+    """Tries out a user's client that writes through a whole application. Raises TargetError."""
     retire_topics: Callable[[], None] = lambda: None
     """Lets the next test have new topics in all brokers."""
     keep_data: Callable[[], None] = lambda: None
     """Keeps the drivers' data in the stores after the run, as evidence of a failure."""
 
     instance_of: Callable[[str], str] = lambda _: ""
-    """Returns a text that changes when the test replaces a service, as for an upgrade."""
+    """Returns an id of a service that changes when the test replaces it, as for an upgrade."""
     require_stoppable: Callable[[str], None] = lambda _: None
     """Raises FlipIdError if stopping a service would destroy something."""
     require_described: Callable[[Iterable[str]], None] = lambda _: None

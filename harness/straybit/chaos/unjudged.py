@@ -59,7 +59,7 @@ class UnjudgedFaults:
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:
-        """Return the data that the system must hold again after a test has repaired it.
+        """Return the data that the system must hold once a test has undone its own faults.
 
         If the system `is_undamaged`, that may be its current state.
         """
@@ -73,10 +73,11 @@ class UnjudgedFaults:
         return self.first_state
 
     def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
-        """Return a probe that fails while a fault is still active, if the system needs one.
+        """Return a probe that fails while a test's fault still keeps a service down.
 
-        A user's nodes may work while one of them is down.
-        The probes of the model of S3 notice such a node by themselves.
+        A user's nodes may pass their own probes while one of them is down.
+        The model of S3 gets no such probe, since its probes notice that by themselves.
+        Nor does a test that has replaced all probes with its own.
         """
 
         def unrepaired() -> list[Problem]:

@@ -83,7 +83,7 @@ class UpdateRehearsal:
             self.trials.set_aside(trial)
 
     def _note_working(self, moves: Sequence[str]) -> None:
-        """Add a note for the report on whether an update can be undone, after a rollback worked.
+        """Note for the report whether an update can be undone, given that the old images work.
 
         An old image may start on data that has moved, and take the database for an empty one.
         """
@@ -106,7 +106,10 @@ class UpdateRehearsal:
 
 
 def find_moves(history: TrialHistory) -> list[str]:
-    """Return the tables, columns and folders from which an update has moved or removed data."""
+    """Return the tables, columns and folders that lost data when the application was updated.
+
+    Data that the update has only moved elsewhere counts, too.
+    """
     places: list[str] = []
     for check in history.own_data:
         for database in check.update.databases if check.update else ():

@@ -104,9 +104,9 @@ class UsersStores:
         return ClientConnection(self._clients[node], timeout_s if has_threads else None)
 
     def _replaced_nodes(self, store: Store) -> list[str]:
-        """Return a store's nodes that the user's clients read and write, instead of commands.
+        """Return the nodes of a store that the workload reaches through the user's own clients.
 
-        These clients replace the data commands of the description.
+        These clients replace the description's commands for reading and writing.
         An endpoint of S3 is not a command, and a node's only command may be `leader`.
         """
         with_keys = [node for node, kinds in store.nodes.items() if KEY_KINDS.intersection(kinds)]

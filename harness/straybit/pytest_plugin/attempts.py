@@ -30,7 +30,7 @@ _ATTEMPTS: pytest.StashKey[Attempts] = pytest.StashKey()
 
 @dataclass
 class Attempts:
-    """Tracks the attempts of one test, which runs again if the machine left it with no verdict.
+    """Tracks the attempts of one test, which is repeated if a busy machine spoils its verdict.
 
     The fixture `cluster` sets `speed`, `watch` and `trials`.
     """
@@ -113,7 +113,7 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
 
 def _run_by_other_plugin(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
-    """Offer a test to plugins such as pytest-rerunfailures; return whether one has run it.
+    """Let a plugin such as pytest-rerunfailures run a test; return whether one has done so.
 
     Only one plugin can run a test, and a hook cannot ask to come just before pytest's own.
     """

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 @pytest.fixture(scope="session")
 def straybit_systems() -> Iterator[Pool]:
-    """The pool that keeps a running system for as long as tests ask for the same one."""
+    """The pool of running systems under test, which lets successive tests reuse the same one."""
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - only if the fixture is used
     from straybit.targets.pool import Pool  # noqa: PLC0415 - as above
 
@@ -130,7 +130,7 @@ def cluster(
 
 
 def _begin_attempt(item: pytest.Item, options: dict[str, str]) -> ClusterTest:
-    """Start the record of a test's new attempt, with what its earlier attempts have found."""
+    """Create the record of a test's new attempt, and carry over what earlier attempts found."""
     test = ClusterTest(options, earlier_attempts=list(attempts.attempts_of(item).earlier))
     if previous := item.stash.get(CLUSTER_TEST, None):
         test.earlier_summaries = previous.list_bad_attempts()

@@ -66,7 +66,7 @@ def _is_projects(function: FunctionType) -> bool:
 
 
 def _members(owners: Sequence[object], names: Sequence[str]) -> Iterator[object]:
-    """Yield the attributes with the given names of each module and class in `owners`."""
+    """Yield the attributes with the given names from each of several modules and classes."""
     for owner in owners:
         if isinstance(owner, ModuleType | type):
             yield from (inspect.getattr_static(owner, name, None) for name in names)

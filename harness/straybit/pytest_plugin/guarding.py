@@ -34,9 +34,9 @@ _GUARD_OF_TEST: pytest.StashKey[AccessGuard] = pytest.StashKey()
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Note which compose file a test runs on, to keep its fixtures away from the original.
+    """Note a test's compose file, so that its fixtures can be kept from the original application.
 
-    That is the configured target, unless a fixture overrides it.
+    That file is the configured target, unless a fixture overrides it.
     """
     stash = item.config.stash
     if CLUSTER_FIXTURE in getattr(item, "fixturenames", ()):
@@ -90,7 +90,7 @@ def _guarding(
 
 
 def _find_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
-    """Return the object that keeps test code from reaching a compose file's own containers.
+    """Return the guard that blocks a test's access to the original application's containers.
 
     Return None unless that file's tests run on a copy.
     These guards are cached by project and engine, too.

@@ -17,9 +17,9 @@ _LEFT_OUT: pytest.StashKey[set[Path]] = pytest.StashKey()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Keep pytest from collecting a drafted suite that has another target than this run.
+    """Keep pytest from collecting a suite from `straybit init` that is for another system.
 
-    pytest does not ask about a folder that the user has named.
+    pytest does not call this hook for a folder that the user has named.
     """
     if not is_other_suite(config, collection_path):
         return None
@@ -28,7 +28,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 def pytest_report_collectionfinish(config: pytest.Config) -> list[str]:
-    """Tell the user how to run each drafted suite that this pytest run has not collected."""
+    """Tell the user how to run each suite from `straybit init` that pytest has not collected."""
     paths: set[Path] = config.stash.get(_LEFT_OUT, set())
     start = config.invocation_params.dir
     folders = sorted(shlex.quote(os.path.relpath(path, start)) for path in paths)

@@ -153,10 +153,10 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
 
 
 def _reconsider(error: BaseException, trials: Trials) -> None:
-    """Turn a test's error into a skip or an expected failure where due, or add advice to it.
+    """Reclassify a test's error as a skip or an expected failure, or else add advice to it.
 
-    A test is skipped if it needs a blank of the description, and a failure is expected if the test
-    accepts its risk. Neither hides harm.
+    A test is skipped if it needs a blank of the description to be filled in.
+    A failure is expected if the test accepts its risk. Neither hides harm.
     """
     __tracebackhide__ = True
     from straybit.chaos.errors import TrialFailed, UndescribedError  # noqa: PLC0415 - only for tests with a cluster
@@ -217,7 +217,7 @@ def _uses_cluster(item: pytest.Item) -> bool:
 
 
 def is_reported(item: pytest.Item) -> bool:
-    """Return whether a test uses straybit in a way that calls for a report of the run.
+    """Return whether a test uses straybit's fixtures, so that the run needs straybit's report.
 
     With `--straybit-check`, `straybit_link` does not count, since that option reports it itself.
     """
@@ -401,7 +401,7 @@ def _must_run(item: pytest.Item) -> bool:
 
 
 def _uses_straybit(module: pytest.Collector) -> bool:
-    """Return whether a test module that was not collected uses straybit, from its source.
+    """Return whether a skipped test module uses straybit, judging by its source code.
 
     That is so if it names one of straybit's fixtures, and always with `--straybit-check`.
     """
@@ -480,6 +480,6 @@ def _replay_from_error(error: BaseException | None) -> str:
 
 
 def _pytest_command(item: pytest.Item) -> str:
-    """Return the command that repeats the test with the values that its fixtures had."""
+    """Return the pytest command that repeats a test with the same seed and other settings."""
     test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
     return repeat_command(item.config, item.nodeid, path=item.path, settings=test.options)

@@ -65,7 +65,7 @@ class Screen:
         self.silent_since = time.monotonic()
 
     def _copy(self, stream: TextIO) -> TextIO:
-        """Return a duplicate of a stream, which stays on the terminal while pytest captures it."""
+        """Duplicate an output stream, so that writes to it bypass pytest's output capture."""
         try:
             descriptor = os.dup(stream.fileno())
         except (OSError, AttributeError):  # it is no file

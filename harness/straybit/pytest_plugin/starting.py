@@ -57,7 +57,10 @@ _MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:
-    """Make straybit's error messages suggest pytest's options, until the end of this test."""
+    """Make straybit's error messages name its pytest options, and not those of its own commands.
+
+    This lasts until the end of the current test.
+    """
     scope = ExitStack()
     scope.enter_context(for_pytest())
     request.addfinalizer(scope.close)
@@ -66,9 +69,10 @@ def advise_pytest_options(request: pytest.FixtureRequest) -> None:
 def check_model_settings(
     config: pytest.Config, changed: Mapping[str, str], *, is_named: bool
 ) -> None:
-    """Tell the user that `changed` options apply only to the model of S3, not to their target.
+    """Tell the user that some options apply only to the model of S3, not to their own system.
 
-    A target from a fixture may be built from these options, or share a suite with the model.
+    A target from a fixture may be built from these `changed` options,
+    or share a suite with the model.
     """
     announced = config.stash.setdefault(_ANNOUNCED, set())
     for name, value in changed.items():
@@ -164,7 +168,7 @@ def get_system(
 
 
 def _note_fixable(item: pytest.Item, system: ComposeSystem) -> None:
-    """Remember a test's system if straybit could try a fix of its compose files after a failure.
+    """Keep a test's running system, so that a compose fix can be tried if the test fails.
 
     A fix is for the user's files as they are, and not for an update that a run has chosen.
     """
@@ -189,9 +193,9 @@ def late_harm_of(systems: Pool) -> LateHarmWatch:
 def forget_faults_with_test(
     request: pytest.FixtureRequest, target: Target | Compose, systems: Pool
 ) -> None:
-    """Stop watching for delayed harm when a test ends, if a fixture has made its target.
+    """Stop watching a system for delayed harm when its test ends, unless it is a compose file's.
 
-    Such a target must not be probed after its test: it may need other fixtures.
+    A fixture may have made such a system, which must not be probed without its other fixtures.
     """
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
 
@@ -200,7 +204,7 @@ def forget_faults_with_test(
 
 
 def describe_host(test: ClusterTest, host: Backend) -> None:
-    """Record what the report of a test needs to know about the backend of its target."""
+    """Record for a test's report where its system runs, and which services are not tested."""
     from straybit.backends.processes.host import ProcessHost  # noqa: PLC0415 - as in `get_system`
     from straybit.backends.target_host import TargetHost  # noqa: PLC0415 - as above
 

@@ -54,7 +54,7 @@ class StormRecorder(StormWatcher):
         self.spool.clear()  # of an earlier attempt
 
     def storm_began(self, storm: StormRecord) -> None:
-        """Save a new storm to disk as interrupted, which holds unless its end is saved later."""
+        """Save a storm to disk as it begins, marked as interrupted in case it never finishes."""
         storms = (*self.trials.storms[:-1], replace(storm, was_interrupted=True))
         self.spool.create()
         self.spool.save_test(replace(self.describe_test(), storms=storms))
@@ -99,7 +99,7 @@ class StormRecorder(StormWatcher):
                 self.spool.save_test(test)
 
     def other_trials(self) -> Trials:
-        """Return the trials of the test that are not rounds of a storm.
+        """Return the test's trials, except those that ran as rounds of a storm.
 
         Trials that do not count for the test's result, such as a tried rollback, are left out, too.
         """

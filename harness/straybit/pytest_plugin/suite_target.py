@@ -35,14 +35,20 @@ _CONFIG_NAMES = (
 
 @dataclass(frozen=True)
 class _SuiteConfig:
-    """A configuration file of pytest, and the straybit target that it names, or ""."""
+    """A configuration file of pytest, with the system under test that it names for straybit.
+
+    The target is "" if the file names none.
+    """
 
     path: Path
     target: str
 
 
 def locate_target(config: pytest.Config, name: str) -> str:
-    """Return the path of a target, looking first beside pytest's configuration file."""
+    """Return the path of the file that names the system under test, such as a compose file.
+
+    It is first looked for beside pytest's configuration file.
+    """
     if config.inipath is not None and name == config.getini(dest("target")):
         beside = config.inipath.parent / name
         if beside.is_file():
@@ -51,7 +57,10 @@ def locate_target(config: pytest.Config, name: str) -> str:
 
 
 def require_suite_target(config: pytest.Config, test_file: Path) -> None:
-    """Fail a test if its own pytest configuration file, which was not read, has another target."""
+    """Fail a test that would run on the wrong system, since pytest ignored its suite's settings.
+
+    That is so if the suite's own configuration file was not read, and names another target.
+    """
     if (suite := _find_mismatch(config, test_file)) is None:
         return
     actual = _identify(config, setting(config, "target"), config.inipath)
@@ -66,13 +75,13 @@ def require_suite_target(config: pytest.Config, test_file: Path) -> None:
 
 
 def is_other_suite(config: pytest.Config, folder: Path) -> bool:
-    """Return whether a folder holds a drafted suite that is meant for another target."""
+    """Return whether a folder has a suite from `straybit init` that tests another system."""
     is_drafted = all((folder / name).is_file() for name in (DESCRIPTION, SETTINGS, TESTS))
     return is_drafted and _find_mismatch(config, folder / TESTS) is not None
 
 
 def is_target_explicit(config: pytest.Config) -> bool:
-    """Return whether the user has chosen the target on pytest's command line.
+    """Return whether the user has chosen the system under test on pytest's command line.
 
     That includes naming a configuration file that has a target.
     """
@@ -97,7 +106,10 @@ def _target_in(arguments: Sequence[str]) -> str:
 
 
 def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return a test's own pytest configuration file, if it names another target than this run."""
+    """Return the pytest configuration of a test's suite, if it names another system to test.
+
+    Return None if this run uses the same target, or the user has chosen one explicitly.
+    """
     suite = None if is_target_explicit(config) else _find_unread_config(config, test_file)
     if suite is None:
         return None
@@ -106,9 +118,10 @@ def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | Non
 
 
 def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return the pytest configuration file that should set a test's target, if it is unread.
+    """Return the configuration file of a test's own suite, if this pytest run has not read it.
 
-    That is the nearest one with a target. A suite without any is meant for the reference cluster.
+    That is the nearest one that names a target.
+    A suite without any target is meant for the reference cluster.
     """
     nearest = None
     for suite in _configs_above(test_file):
@@ -144,9 +157,9 @@ def _read_config(path: Path) -> _SuiteConfig | None:
 
 
 def _identify(config: pytest.Config, target: str, named_in: Path | None) -> str:
-    """Return a canonical name for a target, by which to compare those of different suites.
+    """Return a canonical name for a system under test, to tell whether two suites use the same.
 
-    It does not depend on which configuration file names the target.
+    It does not depend on which configuration file names that target.
     """
     if target in ("", _REFERENCE):
         return "the reference cluster"

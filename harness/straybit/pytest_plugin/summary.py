@@ -34,7 +34,7 @@ def _selection_of(session: pytest.Session) -> Selection:
 
 
 def _starts_journal(session: pytest.Session) -> bool:
-    """Return whether to start the run's journal at once, because collected tests use straybit.
+    """Return whether to start recording a pytest run now, as its collected tests use straybit.
 
     `--straybit-check` collects them again in other processes, which must not touch the journal.
     """

@@ -16,7 +16,7 @@ _NO_VERDICT = exit_code(Verdict.NO_VERDICT)
 
 
 class VerdictReader:
-    """A plugin that reads the result of a pytest run from its report."""
+    """A pytest plugin that reads a run's verdict from straybit's report, for `straybit test`."""
 
     def __init__(self) -> None:
         self._result: RunResult | None = None

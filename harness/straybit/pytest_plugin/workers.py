@@ -76,7 +76,7 @@ def _has_own_application(file: Path, worker: dict[str, Any]) -> bool:
 
 
 def _may_run_elsewhere(item: pytest.Item, dist: str) -> bool:
-    """Return whether xdist may send a test with the same target to another worker."""
+    """Return whether another xdist worker may get a test that uses the same system as this test."""
     if dist == "each":
         return True
     target, batch = _identify_target(item), _batch_of(item, dist)
@@ -88,7 +88,7 @@ def _may_run_elsewhere(item: pytest.Item, dist: str) -> bool:
 
 
 def _identify_target(item: pytest.Item) -> object:
-    """Return a key that is equal for tests whose fixtures give them the same target."""
+    """Return a value that is equal for tests whose fixtures give them the same system to test."""
     fixtures = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
     definitions = fixtures.name2fixturedefs.get(_TARGET_FIXTURE) if fixtures else None
     if not definitions:
@@ -114,7 +114,7 @@ def _batch_of(item: pytest.Item, dist: str) -> str:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Note in a test's report that its xdist worker refused to share an application with others."""
+    """Note in a test's report that it did not run, as other xdist workers need its application."""
     report = yield
     if _REFUSAL in item.stash:
         vars(report)[_REFUSED] = item.stash[_REFUSAL]

@@ -33,7 +33,7 @@ LEAD_IN_S = 1.0
 MAX_CHURNS = 15
 FIRST_CHURN_PAUSE_S = 0.03
 CHURN_SLOWDOWN = 1.4
-"""The factor by which the pause between two checkpoints grows.
+"""The factor by which the pause between two forced checkpoints of a store grows.
 
 Each checkpoint may fill a file of the log. So they get rarer, and the last is after 8 s.
 """
@@ -99,7 +99,7 @@ class BackupRun:
         return self._take_in_peace()
 
     def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
-        """Return a backup's record, extended by the writes of one workload that it may lack.
+        """Add to a backup's record which of one workload's writes the backup need not contain.
 
         These are given as the lag of each replica, and as single keys that are excused.
         """
@@ -123,8 +123,9 @@ class BackupRun:
         return replace(good.record, later_failure=self.failures[-1])
 
     def _take_with_full_disks(self) -> BackupRecord:
-        """Try a backup on a full disk, before and after a good one. Return the one to restore.
+        """Run a backup on a full disk, then normally, then on a full disk again.
 
+        Return the record of the backup to restore.
         The first attempt cannot make room by removing a backup of this trial, since there is none.
         """
         if claimed := self._take_on_full_disk():
@@ -199,8 +200,9 @@ class BackupRun:
         return BackupRecord(began=0.0, ended=0.0, first_event=0, why_calm=why_calm)
 
     def _note_beginning(self, record: BackupRecord) -> None:
-        """Record the start of a backup, which need not contain writes that are still queued.
+        """Record when a backup starts, and which writes still wait in a job queue at that time.
 
+        The backup need not contain these writes.
         A job that waits for a background worker is in no table yet, and a queue needs no backup.
         """
         record.first_event = next_event()

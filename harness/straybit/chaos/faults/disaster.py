@@ -54,7 +54,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class _Backup(Fault):
-    """The part of a backup-and-restore trial that takes the backup, in the form of a fault.
+    """The first step of a backup-and-restore trial: a fault that only takes the backup.
 
     It does no lasting harm, but needs a receipt: a load that has overlapped it.
     """
@@ -84,7 +84,7 @@ class _Backup(Fault):
         return [f"the backup took {format_duration(record.ended - record.began)}"]
 
     def revert(self) -> None:
-        """Do nothing at the end of a backup's fault, since the backup has already finished."""
+        """Do nothing: taking a backup counts as a trial's fault, but leaves nothing to undo."""
 
     def describe_effect(self) -> str:
         if not (failures := ", and when ".join(dict.fromkeys(self._course.run.failures))):

@@ -53,7 +53,7 @@ class DisasterCourse:
         self._is_lost = self._is_restored = False
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:
-        """Keep the trial's history, in which the backup and the restore will be recorded.
+        """Attach a backup's test to its trial's history, which will record backup and restore.
 
         If the whole application is restored, also keep the watches of its data outside the stores.
         """
@@ -99,9 +99,9 @@ class DisasterCourse:
     # -- the loss ----------------------------------------------------------------------------------
 
     def _find_watches(self) -> Iterator[tuple[list[DataWatch], int]]:
-        """Yield where to find each checker of the user's data that the trial will erase.
+        """Yield each object that watches user data which a backup's test will erase and restore.
 
-        Each item is a list of `DataWatch` objects, and an index into it.
+        Each item is a list of `DataWatch` objects and an index, so that the object can be replaced.
         """
         names = {one.store.name for one in self._stores}
         for index, watch in enumerate(self.workloads.data_watches):

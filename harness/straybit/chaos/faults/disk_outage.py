@@ -14,7 +14,7 @@ from straybit.chaos.workload.workload_set import WorkloadSet
 
 
 class DiskEvent(ABC):
-    """A change to the disks of several stopped nodes at once, such as a power failure's losses."""
+    """An event, such as a power failure, that kills several nodes and alters their disks."""
 
     def __init__(self, disks: NodeDisks) -> None:
         self.disks = disks
@@ -68,7 +68,10 @@ class DiskOutage(Fault):
         return list(filter(None, [self._event.receipts.get(self._node)]))
 
     def revert(self) -> None:
-        """Start all nodes whose disks were changed together, so that each gets its old address."""
+        """Start all nodes that a fault of their disks has killed.
+
+        They start together, so that each gets its old IP address.
+        """
         self._event.disks.start()
 
 

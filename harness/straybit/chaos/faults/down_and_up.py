@@ -73,7 +73,7 @@ class _Replaced(CleanStop):
         self._recreation.start()
 
     def is_superseded(self) -> bool:
-        """Return False: a new container never ends this fault, as the fault itself creates it."""
+        """Return False: a new container does not cancel a fault that itself replaces containers."""
         return False
 
     def quote_log(self) -> str:

@@ -105,7 +105,7 @@ class Fault(ABC):
         """
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:  # noqa: B027
-        """Give the fault its trial's history, and the checkers of user data outside the stores.
+        """Give the fault its trial's history, and the objects that watch the user's files.
 
         A trial calls this just before `aim`.
         """
@@ -186,7 +186,7 @@ class Fault(ABC):
         return ()
 
     def describe_halt(self) -> str:
-        """Return a phrase for a trial that stopped for lack of a recovery from this fault."""
+        """Return a phrase saying that a trial gave up since no recovery followed this fault."""
         return f"the plan stopped after {self.description}"
 
     def quote_log(self) -> str:
@@ -194,7 +194,7 @@ class Fault(ABC):
         return ""
 
     def explain_doubt(self) -> str:
-        """Return why a pass would prove nothing although the fault was applied, or ""."""
+        """Return why this fault, though applied, has tested too little for a pass; or ""."""
         return ""
 
     def explain_miss(self) -> str:
@@ -250,7 +250,10 @@ class FaultLog:
         return periods
 
     def mark_due(self, faults: Iterable[Fault]) -> None:
-        """Record that some faults would end now, if straybit did not wait for their effects."""
+        """Record the present time as the planned end of some active faults.
+
+        They really end later, since straybit first waits for their effects.
+        """
         for fault in filter(self.active.__contains__, faults):
             if self.active[fault].due is None:
                 self.active[fault].due = self._clock.now()

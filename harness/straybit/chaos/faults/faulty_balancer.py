@@ -82,7 +82,7 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
 
 def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
-    """Return the load balancers on all of whose links the given flips change HTTP bodies.
+    """Return the load balancers whose every link has a flip that corrupts HTTP bodies.
 
     A replay command lists these flips instead of the `FaultyBalancer` itself.
     """

@@ -38,7 +38,10 @@ AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
 
 @runtime_checkable
 class AttachedLinks(Protocol):
-    """The extra methods of a set of links that straybit discovers by watching live traffic."""
+    """The interface of an application's links that straybit has discovered from live traffic.
+
+    It adds sets of links, their protocols, and suggestions for flips.
+    """
 
     def link_set(self, link: str) -> LinkSet | None:
         """Return the set of links that a name such as `GROUP:GROUP` stands for.
@@ -47,7 +50,7 @@ class AttachedLinks(Protocol):
         """
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the name of the protocol to which a kind of message on a link belongs.
+        """Return the protocol that a link uses for a given kind of message.
 
         If there is none, return the link's main protocol.
         """
@@ -243,7 +246,7 @@ def _kind_of(aim: Aim) -> str | None:
 
 
 def _as_it_travels(flip: Flip, links: Links, wire: str) -> Flip:
-    """Return a flip with the direction, up or down, in which its kind of message travels.
+    """Return a flip with its direction, up or down, set to that of the message it targets.
 
     This only changes a flip whose link names groups of nodes by their roles.
     """

@@ -103,9 +103,9 @@ class LinkFault(Fault):
         return reason
 
     def _without_ack_of_front_proxy(self, receipt: Receipt) -> Receipt:
-        """Clear a receipt's time of delivery if only a second proxy has acknowledged the reply.
+        """Clear the delivery time of a flipped reply if another proxy stands before its receiver.
 
-        With such a proxy in front of the caller, that does not prove that the reply arrived.
+        Only that proxy has then acknowledged the reply, which does not prove that it arrived.
         """
         if not self._system.backend.fronted or receipt.direction == Direction.UP:
             return receipt

@@ -26,7 +26,7 @@ from straybit_faults.flip import FlipIdError
 WRITING_S = 0.5
 """How long to write at full speed between two checks for a sign of a full disk.
 
-That uses up the last block of a log.
+That uses up the space left in the last block of a store's log file.
 """
 
 

@@ -24,11 +24,11 @@ SLOWDOWN = 3
 
 
 class CopyEvidence(Enum):
-    """The kind of evidence that a new node holds its own replica, and does not ask its peers."""
+    """How straybit knows that a newly added node stores data itself, and does not ask its peers."""
 
     NONE = auto()
     FILES = auto()
-    """Only the node's files prove it, so its reads may not tell since when."""
+    """Only the node's files prove it, so its reads may not show when it got the data."""
     READS = auto()
 
 

@@ -148,7 +148,7 @@ class LinkChooser:
         return list(dict.fromkeys(chosen))
 
     def cut_off(self, names: Sequence[str]) -> tuple[str, ...]:
-        """Return the services that a partition of the given names keeps from getting messages.
+        """Return the services that a network partition isolates, given the names that define it.
 
         For the name of a link, that is its callee.
         """

@@ -16,7 +16,7 @@ from straybit.chaos.site import FaultValue, Site
 from straybit_faults.flip import Flip, FlipIdError, ToxicAim
 
 LEAD_IN_S = 1.0
-"""How long the workload runs before each turn of a roll."""
+"""How long the workload runs before each node's turn in a rolling restart."""
 
 
 class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):

@@ -42,7 +42,7 @@ class PowerLoss(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class PowerCut(DiskEvent):
-    """The moment of a power failure, at which the disks lose what was not synced.
+    """An event that simulates a power failure: the nodes' disks lose what was not synced.
 
     It sets `doubt` if the `holders` of the workload's data had nothing to lose.
     """

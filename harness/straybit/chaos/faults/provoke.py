@@ -27,7 +27,7 @@ REPEAT_AFTER_S = 12.0
 TURN_S = 0.2
 """The length of a turn, when the trial's traffic and the workload take turns.
 
-They do so that a flip hits the same one in each run.
+They do so that a flip hits the same kind of traffic in each run.
 """
 
 

@@ -33,14 +33,17 @@ class RestoredWatch:
         return self._watch.store
 
     def keep_resting(self) -> None:
-        """Do nothing to prepare for another erasure: a trial restores each store only once."""
+        """Skip the preparation for erasing a store's data, since it has already been restored.
+
+        A trial erases and restores each store only once.
+        """
 
     def inspect_empty(self) -> int:
-        """Report no losses from an emptied store, since its backup has already been restored."""
+        """Return 0 as the count of data lost by erasing a store, since it was already restored."""
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Read the user's data again, and merge the result with that right after the restore."""
+        """Check the user's data again; merge the result with the check just after the restore."""
         later = self._watch.compare(away=away, only=only)
         early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
         is_reinstalled = _has_wiped_most(early, later.changes)

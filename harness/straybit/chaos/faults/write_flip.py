@@ -33,18 +33,22 @@ _LOG = logging.getLogger("straybit.targets")
 
 SEARCHED_WRITES = 12
 SEARCH_S = 3.0
-"""How long unseen writes go on, beside `SEARCHED_WRITES`, before values count as hidden."""
+"""How long to write before values that the proxy never sees count as hidden from it.
+
+At least `SEARCHED_WRITES` writes are sent, too.
+"""
 BURST_SIZES = (4_096, 1_024, 512, 256, 128, 64, 16)
 WRITES_PER_BURST = 3
 BURST_S = 0.5
-"""How long each size of a burst is tried, beside `WRITES_PER_BURST`."""
+"""How long each size of a burst is tried, with at least `WRITES_PER_BURST` writes."""
 WRITE_INTERVAL_S = 0.1
 
 
 class WriteFlip(LinkFault):
-    """The fault of `BitFlip(link, write=True)`, which changes one of the workload's writes.
+    """A fault that flips a bit in one of the workload's writes as it crosses a link.
 
-    Nothing is read while it waits, since the flip could hit a reply instead.
+    It implements `BitFlip(link, write=True)`.
+    The workload reads nothing while the flip waits, since that could hit a reply instead.
     """
 
     @override
@@ -84,7 +88,10 @@ class WriteFlip(LinkFault):
         return True
 
     def _mark_new_writes(self, written: Sequence[UniqueValues]) -> str:
-        """Give the workload's future values a prefix that no earlier value has, and return it."""
+        """Give the workload's future values a new prefix, by which a flip can find them.
+
+        Return that prefix.
+        """
         run = searchable_run(written[0].store.new_run())
         for unique in written:
             unique.run = run
@@ -102,9 +109,9 @@ class WriteFlip(LinkFault):
 
     @override
     def receipts(self) -> list[Receipt]:
-        """Return one receipt with all changed bytes, once the flip has hit a write.
+        """Return a receipt with all bytes that a flip has changed in a write of the workload.
 
-        It hits only once, so the workload may then go on by itself.
+        There is none until the flip has hit. It hits only once, so the workload may then resume.
         """
         receipts = super().receipts()
         if receipts and self.selects_messages:

@@ -30,7 +30,7 @@ _EVIDENCE: WeakKeyDictionary[TrialFailed, _Evidence] = WeakKeyDictionary()
 def blame_harm(
     failure: TrialFailed, history: TrialHistory, *, limit_s: float | None = None
 ) -> TrialFailed:
-    """Mark a test failure as caused by the harm in a trial's history, and return the failure.
+    """Link a test failure to the trial whose harm caused it, and return the failure.
 
     A test can accept only such failures as risks, and no others, such as a broken promise.
     `limit_s` is the time limit for the recovery.

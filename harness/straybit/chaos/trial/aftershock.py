@@ -14,7 +14,7 @@ from straybit.waiting import waiting_for
 def run_aftershock(observer: Observer) -> None:
     """End a trial with an ordinary event, such as a restart, that reveals hidden damage.
 
-    Skip the event if the faults had a visible effect that has passed.
+    Skip the event if the faults had a visible effect, and the system has recovered from it.
     """
     history = observer.history
     system = observer.subject.system

@@ -109,9 +109,9 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 
 
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
-    """Wait until the other nodes have taken over from one that refuses a damaged file.
+    """Wait until a store works through its other nodes, after bit rot has taken one down.
 
-    The probes do not wait for that, because a node that refuses a file never recovers.
+    The probes do not wait for that, because a node that refuses a damaged file never recovers.
     """
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
     checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]
@@ -134,7 +134,7 @@ def _await_duties(
 
 
 def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
-    """Read back the data of the `pending` workloads once, and return what is still missing.
+    """Read back the writes of the `pending` workloads once; return what the nodes still lack.
 
     Remove the workloads that need no further reads from that list.
     """
@@ -174,7 +174,7 @@ def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> N
 
 
 def _keep_catching_up(observer: Observer, rounds: Sequence[ProbeRound]) -> None:
-    """Count the time that the data took to catch up after a fault as part of the recovery.
+    """Count the time that replicas took to catch up after a fault as part of the recovery.
 
     To do so, add the `rounds` that read the data back to the recovery's probes.
     If data is still overdue, add nothing: its checker tells why.

@@ -57,7 +57,7 @@ def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
 
 
 def wait_for(budgets: Mapping[str, float], name: str, slow_motion: int = 1) -> float:
-    """Return how many seconds to wait for what a budget limits, such as a recovery.
+    """Return the timeout in seconds for awaiting an event with a budget, such as a recovery.
 
     The wait is never shorter than the default budget, so that an overrun can still be measured.
     """

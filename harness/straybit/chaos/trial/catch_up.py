@@ -1,4 +1,4 @@
-"""Hold up maintenance until the node that it has just started works, and has all data."""
+"""Pause a rolling restart until the node that it has just started works, and has all data."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ from straybit.chaos.workload.capabilities import SpotChecker
 
 
 class DeadNodeWatch:
-    """Finds the nodes that go down for good during a wait, and records them in the history."""
+    """Finds the nodes that exit for good while a trial awaits the recovery, and records them."""
 
     def __init__(self, observer: Observer) -> None:
         self._observer = observer
@@ -37,7 +37,7 @@ class DeadNodeWatch:
         return bool(dead) and self._have_others_settled(dead)
 
     def _find_dead(self) -> tuple[str, ...]:
-        """Return the nodes that are down for good, except callers that are not to blame for it.
+        """Return the nodes that are down for good, except callers that only lack another service.
 
         A test's own repair may still start a node that had exited before the repair ended.
         """

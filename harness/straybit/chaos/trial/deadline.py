@@ -13,10 +13,10 @@ from straybit.target import Time, Watch
 
 
 class Deadline:
-    """A deadline that is extended by the time which a busy machine takes from the system.
+    """A deadline for a wait, which is extended by the time lost to load on the machine.
 
     The system gets `timeout_s` seconds from the time `since` (default: now).
-    `read_load` returns the machine's load so far, and is called for each question.
+    `read_load` returns the machine's load so far, and is called whenever the deadline is checked.
     A trial gets its deadlines from `Observer.deadline`, and other code from `under`.
     """
 

@@ -118,7 +118,7 @@ class FaultDriver:
         )
 
     def _pending(self) -> list[Fault]:
-        """Return the faults, such as restarts, that wait for the end of a trial's `with` block."""
+        """Return the faults, such as restarts, that are still due at the end of a trial's block."""
         if self.history.halt or self.history.reverted is not None:
             return []
         last = (fault for fault in self._steps.untimed if fault.comes_last)
@@ -152,7 +152,7 @@ class FaultDriver:
             self._log.revert_each(faults)
 
     def look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Run the probes once if one of the given faults is an outage that none has noticed yet.
+        """Run the probes once if a fault has made a service unavailable, and no probe saw that.
 
         Skip that while a flip waits for a message, since a probe could trigger it.
         """
@@ -200,7 +200,7 @@ class FaultDriver:
         self.go_on()
 
     def _await_telling_reads(self) -> None:
-        """Keep a trial's faults until a slow store has answered enough reads for a verdict."""
+        """Keep a trial's faults active until the workload has made enough reads for a verdict."""
 
         def is_enough() -> bool:
             self._observer.fetch_log()

@@ -1,4 +1,4 @@
-"""Force full copies during a trial's faults, and get their receipts after the recovery."""
+"""Force replicas into a full resync during a trial's faults, and confirm it after the recovery."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from straybit.waiting import waiting_for
 OUTRUN_TIMEOUT_S = 300.0
 OUTRUN_MEGABYTES = 200.0
 RECEIPT_TIMEOUT_S = 5.0
-"""How long to wait for a node to log that it has installed a full copy.
+"""How long to wait for a node to log that it has completed a full resync.
 
-It may serve the copy before it logs that.
+It may serve the data before it logs that.
 """
 RECEIPT_POLL_S = 0.2
 
@@ -30,7 +30,7 @@ _NOBODY_AWAY = (
 
 
 def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) -> None:
-    """Write so much that the nodes which are away can only catch up from a full copy of the data.
+    """Write so much to a store that its stopped or cut-off replicas need a full resync.
 
     This implements `Trial.outrun_log`.
     """
@@ -59,7 +59,7 @@ def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) ->
 
 
 def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Iterator[Outrun]:
-    """Plan the writes that make absent nodes fall behind a store's replication log.
+    """Plan the writes that make stopped or cut-off replicas miss a store's replication log.
 
     Yield an `Outrun` for each store or shard that has a node away. Raises UnsupportedError.
     """
@@ -92,9 +92,9 @@ def _replicas_of(node: str, layout: StoreLayout) -> Collection[str]:
 
 
 def await_receipts(observer: Observer) -> None:
-    """Wait until each node that fell behind the replication log has logged a full resync.
+    """Wait until each replica that was forced into a full resync has logged that resync.
 
-    A logged refusal of the full copy also ends the wait.
+    A log line that refuses the resync also ends the wait.
     """
     logs = {workload.store.name: workload.store.log for workload in observer.workloads or ()}
 

@@ -122,7 +122,7 @@ class Guard(InstrumentedSystem):
 
     @property
     def trials(self) -> Any:  # type: ignore[override]  # noqa: ANN401 - as in Managed
-        """The trials of the current test."""
+        """The object that creates and tracks the current test's trials on this system."""
         return self._system.trials
 
     @override
@@ -131,12 +131,18 @@ class Guard(InstrumentedSystem):
 
     @override
     def apart(self) -> Self:
-        """Return the system to use for one trial: this wrapper, which runs one at a time."""
+        """Return this wrapper of a user's system itself, as the system for a new trial.
+
+        It needs no separate variant for each trial, since it runs only one at a time.
+        """
         return self
 
     @override
     def with_checksum(self, checksum: str) -> System:
-        """Return this wrapper unchanged: it sends no S3 uploads that could carry a checksum."""
+        """Return this wrapper of a user's system unchanged, whatever S3 checksum is asked for.
+
+        It sends no S3 uploads that could carry one.
+        """
         return self
 
     @override

@@ -23,7 +23,7 @@ from straybit.waiting import waiting_for
 from straybit_faults.client import ProxyError
 
 RECENT_S = 0.5
-"""How recently a system must have worked to be probed again only if it looks broken."""
+"""For how many seconds after it was seen to work a system may skip a check for late harm."""
 
 
 class LateHarmWatch:

@@ -57,7 +57,7 @@ RUNNING = frozenset({FAULTY, REVERTED, RECOVERING, EXPERIMENTING})
 
 
 def describe_refusal(event: TrialEvent) -> str:
-    """Return the error message for an event that the trial's state does not allow."""
+    """Return the error message for a trial that is used before it has begun, or run twice."""
     if event is BEGIN:  # the old receipts still exist, and would be mistaken for new ones
         return "this trial has already run; create a new one for each `with` block"
     return "this trial has not begun; use it in a `with` statement"

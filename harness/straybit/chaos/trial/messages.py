@@ -92,7 +92,7 @@ class MessageWatch:
             )
 
     def watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Wait for a condition, and meanwhile check the system's state for wrong data.
+        """Wait until a given function returns true, and meanwhile check for wrong data.
 
         The check cannot wait, because the next message may overwrite the damage.
         """

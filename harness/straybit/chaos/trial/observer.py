@@ -55,7 +55,7 @@ MAX_SAMPLES = 1_000
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """A record of the time, the system's state and its number of exits before a fault.
+    """A snapshot from before a fault: the time, the system's data, and its count of exits.
 
     Only what happens after this moment counts as evidence.
     """
@@ -67,7 +67,7 @@ class Checkpoint:
 
     @classmethod
     def take(cls, backend: Backend, baseline: State) -> Checkpoint:
-        """Record the present time and number of exits, with the state to compare with later."""
+        """Take a snapshot before a fault: the time, the given data, and the number of exits."""
         return cls(backend.clock.now(), len(backend.exits()), baseline)
 
 
@@ -108,7 +108,7 @@ class Observer:
         self.describe_system()
 
     def describe_system(self) -> None:
-        """Record the system's replicas, callers and planned S3 uploads in the trial's history.
+        """Record in the trial's history which replicas, callers and S3 uploads the system has.
 
         That depends on the flips for which the system was prepared.
         """
@@ -185,11 +185,11 @@ class Observer:
         return fault in self._periods
 
     def examiners_of_last_fault(self) -> Sequence[Examiner]:
-        """Return the objects that can look for causes of harm from the trial's latest fault."""
+        """Return the objects that diagnose why the trial's latest fault has done harm."""
         return next((fault.examiners for fault in reversed(self._periods)), ())
 
     def probes_of_faults(self) -> list[HealthProbe]:
-        """Return the extra probes that come with the faults which the trial has applied."""
+        """Return the probes that the trial's faults supply themselves, to check the recovery."""
         probes = (fault.own_probe for fault in self._periods)
         return list(filter(None, probes))
 
@@ -284,7 +284,7 @@ class Observer:
         self.history.log = sorted(log, key=attrgetter("invoked"))
 
     def fetch_probe_requests(self) -> None:
-        """Save the requests that the latest probes sent, before their own log drops them."""
+        """Copy the probes' latest requests into the trial's record, before they are discarded."""
         if (probe_log := self._system.probe_log) is not None:
             for operation in probe_log.operations(after=self._last_probe):
                 self._last_probe = self._own_log.add(operation).invoked
@@ -470,7 +470,7 @@ class Observer:
         return (f"the proxy's clock is {outside_s:.0f} s off; use a current image of the proxy",)
 
     def end(self) -> TrialFindings:
-        """Complete a trial's history, and return what the checkers find in it.
+        """Complete a finished trial's history, and return what its analysis finds, such as harm.
 
         Also remember the damage that later trials on this system must know about.
         """

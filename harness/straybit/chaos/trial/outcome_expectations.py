@@ -67,7 +67,7 @@ def check_outcome(
     suspects: Sequence[str],
     gets_advice: bool = False,
 ) -> None:
-    """Check that a trial's outcome is one that its test expects, or else is harmless.
+    """Raise TrialFailed unless a trial's outcome is one that its test expects, or is harmless.
 
     A harmless outcome only passes if the test expects none.
     `suspects` are earlier flips that nobody noticed.
@@ -95,7 +95,10 @@ def check_outcome(
 def _require_known_outcome(
     outcome: Outcome, findings: TrialFindings, expected: frozenset[Outcome]
 ) -> None:
-    """Raise InvalidTrial if a node's missing log leaves open whether the outcome is as expected."""
+    """Raise InvalidTrial if a trial's outcome may hinge on a node's log that cannot be read.
+
+    That is so if a report of damage in that log would change whether the outcome is expected.
+    """
     missing = findings.history.missing_logs
     if not missing or outcome is Outcome.INVALID:
         return

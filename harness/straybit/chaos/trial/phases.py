@@ -209,7 +209,7 @@ class Phases:
 
     @contextmanager
     def phases(self) -> Iterator[None]:
-        """Clean up after a `with` block that runs a trial's phases.
+        """Guard a `with` block that runs a trial, so that it leaves nothing behind.
 
         Remove every fault if the block raises, and always release the system for other trials.
         """
@@ -223,7 +223,7 @@ class Phases:
             self._cleanup.close()
 
     def doubt(self, why: str, *, host: bool = False) -> None:
-        """Leave the trial without a verdict, for a reason that its observations do not show.
+        """Record a reason why the trial gets no verdict, whatever it has observed.
 
         `host` means that the machine is to blame. Only the first reason is reported.
         """
@@ -351,7 +351,7 @@ class Phases:
         return self._driver.adding(faults)
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Run the probes once if one of the given faults is an outage that none has noticed yet.
+        """Run the probes once if a fault has made a service unavailable, and no probe saw that.
 
         Skip that while a flip waits for a message, since a probe could trigger it.
         """
@@ -551,7 +551,7 @@ class Phases:
         return judge_history(msgspec.structs.replace(self._findings().history, doubts=doubts))
 
     def _findings(self) -> TrialFindings:
-        """Return what the checkers find in the trial's history so far."""
+        """Analyse the trial's history so far, and return the findings, such as lost data."""
         if not self._is_judged:
             self._observer.fetch_all()
         return TrialFindings(self.history)

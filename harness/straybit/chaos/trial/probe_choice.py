@@ -78,14 +78,17 @@ class ProbeChoice:
         return [*observer.probes_of_faults(), *_independent(of_system), *of_stores, *dependents]
 
     def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Add the check for wrong data to some probes, before those that could overwrite it."""
+        """Return a list of probes with the probe for wrong data inserted.
+
+        That one comes before the probes whose writes could overwrite wrong data.
+        """
         readers = [probe for probe in probes if not probe.overwrites]
         writers = [probe for probe in probes if probe.overwrites]
         return [*readers, self.state, *writers]
 
 
 def basic_probes(system: InstrumentedSystem) -> list[HealthProbe]:
-    """Return the probes of a system's nodes, without its callers, for use while none is down."""
+    """Return the probes of a system's own health while no fault is active, except callers'."""
     return _independent(system.health_probes(is_disrupted=False))
 
 

@@ -159,7 +159,7 @@ class Prober:
         return self._run_round([audit], stage=TrialStage.INTERLUDE)
 
     def check_interlude(self) -> None:
-        """Run one round of probes, if the system has yet to recover from faults that have ended."""
+        """Between a trial's faults, probe the system once if it has not recovered from them yet."""
         history = self._history
         ends = [period.ended for period in history.periods if period.is_disruptive]
         if not ends or None in ends:
@@ -268,7 +268,7 @@ class Prober:
         return self._run_round(basic_probes(self._subject.system))
 
     def _counts_passing_damage(self) -> bool:
-        """Return whether a wrong value in a node counts as damage now, even if it goes away.
+        """Return whether a trial must treat even a temporary wrong value in a node as damage now.
 
         If not, only the final state matters, and reading earlier ones would delay the probes.
         """
@@ -318,7 +318,7 @@ class Prober:
     def _is_loss_final(self, budget_s: float, since: float) -> bool:
         """Return whether data is lost for good, so that the wait for a recovery can end.
 
-        Healthy nodes have one budget to show their data, unless they say that it is gone.
+        Healthy nodes get one recovery budget to return their data, unless they report it as gone.
         """
         latest = self._history.probes[-1]
         only_refuses_writes = all(one.name == WRITE_PROBE for one in latest.results if one.problems)

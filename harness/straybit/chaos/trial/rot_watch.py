@@ -89,16 +89,16 @@ class RotWatch:
         self.wait_until(is_decided, self._history.budgets["detected"])
 
     def is_hopeless(self) -> bool:
-        """Return whether a node with bit rot rules out the system's recovery.
+        """Return whether to stop awaiting the recovery, since a node with bit rot stays broken.
 
         Call this after a round of probes has failed.
         """
         return bool(self._history.rot) and (self._is_any_down() or self._has_server_hung())
 
     def _has_server_hung(self) -> bool:
-        """Return whether an unreplicated server still fails a full budget after logging bit rot.
+        """Return whether a single server has not recovered in time from bit rot that it logged.
 
-        A second budget would only wait for a repair, for which that server has no source.
+        Waiting beyond the recovery budget is pointless: it has no replica to repair the file from.
         """
         history, workloads = self._history, self._observer.workloads
         if workloads is None or (start := history.recovery) is None:

@@ -15,7 +15,7 @@ from straybit.target import System
 
 @dataclass(eq=False, kw_only=True)
 class SharedState(ABC):
-    """The state that all trials of one test share, such as the failures not yet raised.
+    """The data that all trials of one test share, such as failures deferred to its end.
 
     It is the part of `Trials` that a trial uses. Importing `Trials` there would be circular.
     """
@@ -37,11 +37,11 @@ class SharedState(ABC):
     @property
     @abstractmethod
     def histories(self) -> list[TrialHistory]:
-        """The history of each trial and timed repair that the test has begun, in order."""
+        """The history of each trial and each `expect_recovery` block of the test, in order."""
 
 
 def shared_state_of(system: System) -> SharedState | None:
-    """Return the state that the current test's trials on a system share.
+    """Return the data, such as deferred failures, that a test's trials on a system share.
 
     Return None if the system's trials are not created by `Trials`.
     """

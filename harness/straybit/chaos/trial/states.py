@@ -10,7 +10,7 @@ from straybit.target import Late, State, Step
 
 
 class Lacking(dict[str, object]):
-    """The state of a service that lacks some data, given as the entries that it lacks.
+    """A dictionary of the entries that are missing from a service's data, used as its state.
 
     They count as lost unless the service gets them back.
     """

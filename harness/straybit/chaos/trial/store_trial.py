@@ -92,7 +92,7 @@ class StoreTrial(Phases):
         self._was_available = True
 
     def _confirm_available(self) -> None:
-        """Wait again for writes to succeed, before a trial with `expect_available` ends.
+        """Before a trial with `expect_available` ends, wait once more until writes succeed.
 
         They may have failed again, since a new leader may close connections.
         """
@@ -179,9 +179,9 @@ class StoreTrial(Phases):
         require_workload(self.history, method)
 
     def _check_workload(self) -> None:
-        """Check the test's expectations of the stores that cover the whole time of the faults.
+        """Check what a test has asserted of the stores for the whole duration of a trial's faults.
 
-        These are availability, promises and outages, as stated inside the trial's `with` block.
+        That is their availability, their promises, and the length of their outages.
         """
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:

@@ -1,4 +1,4 @@
-"""The adapter between a released `System` and the core. Only it asks what kind a system is."""
+"""The adapter between a user's `System` and a trial. Only it asks what kind of system that is."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class Subject:
         self._min_timeouts = BUDGETS if system.is_own else {}
 
     def timeout_s(self, budgets: Mapping[str, float], name: str) -> float:
-        """Return how many seconds to wait for what a budget limits, such as a recovery.
+        """Return the timeout in seconds for awaiting an event with a budget, such as a recovery.
 
         The model of S3 gets at least the default budget, so that an overrun can be measured.
         """

@@ -120,7 +120,10 @@ class TargetView(Guard):
             raise InvalidTrial(failures[0])
 
     def _plan_uploads(self, flips: Sequence[Flip] = ()) -> tuple[str, ...]:
-        """Plan S3 uploads for flips to hit, try them without a fault, and return any failures."""
+        """Plan the S3 uploads that a trial's flips will hit, and try them without a fault.
+
+        Return a line for each service on which they fail.
+        """
         self.uploads = self.uploads or GeneratedTraffic(self.backend.clock.now)
         plan = partial(
             plan_uploads,

@@ -140,7 +140,7 @@ class Trial(StoreTrial):
             self._check_workload()
 
     def _failure_behind(self, error: BaseException) -> TrialFailed | None:
-        """Return a failure for any harm that a trial saw before an error left it with no verdict.
+        """Return a test failure if a trial saw wrong data or a crash before it raised InvalidTrial.
 
         Without it, the test would run again, and might then pass.
         """
@@ -176,7 +176,7 @@ class Trial(StoreTrial):
                 self._add_later_harm(error)
 
     def _add_later_harm(self, error: TrialFailed) -> None:
-        """Prefix the message of a trial's failed expectation with any harm that showed later."""
+        """Add harm that a trial found after an expectation had failed to that failure's message."""
         harm = next(describe_harm(self._findings()), "")
         if self._findings().has_wrong_data and not isinstance(error, CommandError):
             blame_harm(error, self.history)

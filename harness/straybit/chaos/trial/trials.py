@@ -144,7 +144,7 @@ class Trials(SharedState):
             raise InvalidTrial(message).with_traceback(failure.__traceback__) from None
 
     def set_aside(self, trial: Trial) -> None:
-        """Keep the last trial, and any harm that it has left, out of the test's result."""
+        """Exclude the latest trial, and any harm that it has left, from its test's result."""
         self.asides.append(trial)
         self.late_harm.forget()
         if self.unnamed:
@@ -180,9 +180,9 @@ class Trials(SharedState):
 
     @property
     def gives_advice(self) -> bool:
-        """Whether advice is added to a failure's message, as in a test of a user's system.
+        """Whether a failed test's message gets likely causes and remedies.
 
-        The model of S3 needs none, since its harm has known causes.
+        Only a user's system gets them. The harm in the model of S3 has known causes.
         """
         return self.unnamed is not None and not self.system.is_own
 
@@ -209,7 +209,7 @@ class Trials(SharedState):
                 trial.experiment()
 
     def add_advice(self, failure: TrialFailed) -> None:
-        """Add its causes, and any defects of the system, to the message of a test failure."""
+        """Add likely causes and remedies, and any defects of the system, to a test's failure."""
         advice: list[Advice | Defect] = []
         if self.gives_advice or self.accepted:
             advice += advise(failure, self.system, self.accepted)

@@ -18,7 +18,7 @@ from straybit.chaos.workload.proxies import find_refusal
 
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
-    """Return probes that report a fault's effects on the requests of the running workloads."""
+    """Return probes that notice a fault by its effect on the workloads' own requests."""
     history = observer.history
 
     def symptoms(workload: TrafficProbe) -> list[Problem]:
@@ -31,7 +31,10 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
 
 
 def recovery_probes(observer: Observer) -> list[HealthProbe]:
-    """Return probes that pass once nodes and proxies accept writes as they did before the fault."""
+    """Return probes that pass once each node and user's proxy accepts writes again after a fault.
+
+    They need only accept what they accepted before the fault.
+    """
 
     def refusals(workload: TrafficProbe) -> list[Problem]:
         history = observer.history

@@ -129,9 +129,9 @@ class Workloads:
         return self.current is not None or self._storm is not None
 
     def leave_out_unsuited(self) -> dict[str, str]:
-        """Try each workload on the stores that may not support it, and skip it where it fails.
+        """Try each workload on the stores that may not support it, and disable it where it fails.
 
-        Return the reason for each workload that was skipped somewhere.
+        Return the error of each workload that was disabled on some store.
         """
         reasons = {}
         opening = Opening(clock=self.clock, timeout_s=self.seed_timeout_s)
@@ -183,9 +183,9 @@ class Workloads:
     def reserved(
         self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
     ) -> Iterator[BeginWorkload]:
-        """End the running workloads, and yield a function that starts those of a new trial.
+        """Reserve the workloads for one trial during a `with` block, and end any that still run.
 
-        `stopped` are the nodes that this trial stops.
+        Yield a function that starts the trial's own. `stopped` are the nodes that this trial stops.
         """
         if not self._reservation.acquire(blocking=False):
             yield lambda _: WorkloadStart(why_none="that is left to the surrounding trial")
@@ -300,9 +300,9 @@ class Workloads:
         return [workload for store in stores for workload in opened[store]]
 
     def resume(self) -> WorkloadStart:
-        """Start new workloads that take over the intact writes of the current ones.
+        """Restart the workloads on the intact data that the current ones have written.
 
-        This is for a system that is broken already, and so cannot store any first data.
+        This is for a system that is broken already, and so cannot store any initial data.
         """
         earlier = self.current
         self.end()

@@ -81,7 +81,10 @@ class Failures:
     def pytest_runtest_logreport(
         self, report: pytest.TestReport
     ) -> Generator[None, object, object]:
-        """Move the unmasked evidence for a fix out of a test's report, before others see it."""
+        """Take the data for a suggested fix out of a test's report, before other plugins see it.
+
+        Secrets in that data are not masked.
+        """
         if not self._is_worker and _ATTRIBUTE in vars(report):
             self._evidence[report.nodeid] = vars(report).pop(_ATTRIBUTE)
         return (yield)

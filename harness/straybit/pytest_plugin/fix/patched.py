@@ -80,7 +80,7 @@ class _Hooks:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
-        """End the run that tries a suggested fix as soon as that is not shown to be safe."""
+        """Stop the pytest run that tries a suggested fix if the fix may harm a copy's data."""
         result = yield
         if self._move is None or not self._move.is_safe:
             item.session.shouldfail = "the fix is not shown to be safe"

@@ -116,7 +116,7 @@ class Proposal:
 
 
 def _read_evidence(config: pytest.Config, tests: Sequence[SuiteTest]) -> dict[str, FixEvidence]:
-    """Return the evidence for a fix from each failed test, by the test's id.
+    """Return, by test id, what each failed test has recorded for suggesting a compose fix.
 
     Only the first application whose failures call for a change of its compose files counts.
     """
@@ -159,7 +159,7 @@ def _write_files(offer: Offer, folder: Path) -> Iterator[tuple[str, str]]:
 def _choose_move(second: SecondRun) -> Move:
     """Return the worst effect that a suggested fix has had on the data of any copy.
 
-    If there is none, the reason for the missing verdict is that of the first test.
+    If it was applied to no copy, return no verdict, with the first reason that a test gave.
     """
     if second.moves:
         return min(second.moves, key=lambda move: list(MoveResult).index(move.result))

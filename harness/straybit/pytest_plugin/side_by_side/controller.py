@@ -176,7 +176,7 @@ class Controller:
             self._show(name, Line(f"straybit: Running only {tests} at a time, since {reason}."))
 
     def advance(self) -> None:
-        """Tell the waiting pytest-xdist workers whose turn has come to run their tests.
+        """Tell each waiting pytest-xdist worker that may now run tests to go ahead.
 
         Call this only while holding `lock`.
         """

@@ -31,7 +31,7 @@ class Cores:
         return _count_workers(self.total - self.busy)
 
     def describe_load(self) -> str:
-        """Return a clause if load from other programs reduces the parallel tests; or ""."""
+        """Return a clause that says that other programs' CPU load limits parallel tests; or ""."""
         if self.workers == _count_workers(self.total):
             return ""
         return f"other programs keep {self.busy:.1f} of {self.total} cores busy. -n overrides that"

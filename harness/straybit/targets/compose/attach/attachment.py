@@ -106,7 +106,7 @@ class Attachment:
             yield from (ComposeLink(TEST, name, port) for port in published_ports(service))
 
     def add_guessed_links(self) -> None:
-        """Add the links that the compose file suggests to the proxy, so faults can precede use."""
+        """Register the links that the compose file implies, so they can get faults before use."""
         callers = sorted({TEST, *(sidecar.node for sidecar in self.sidecars)})
         for sidecar, ports in self.sidecars.ask_each("listening"):
             for link, caller in product(self._guesses, callers):
@@ -115,7 +115,7 @@ class Attachment:
                     self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
     def reserve_links(self, jobs: Collection[str] = ()) -> None:
-        """Add a link between any two nodes to the proxy, so that it can get faults before use.
+        """Register a link with the proxy for each pair of nodes, so it can get faults before use.
 
         The one-off services in `jobs` count as nodes.
         The port of such a link is 0 until its first connection.
@@ -190,7 +190,7 @@ class Attachment:
         return TEST
 
     def callers(self) -> list[str]:
-        """Return the services that call others, each after those that it calls."""
+        """Return the services that connect to other services, sorted with callees first."""
         links = self.used | self.bypassed
         callers = {link.caller for link in links} - {TEST}
         return [service for service in callees_first(links) if service in callers]
@@ -275,9 +275,9 @@ class Attachment:
             self._translated.add(ComposeLink(self._caller_at(address), sidecar.service, port))
 
     def _remember(self, sidecar: Sidecar) -> None:
-        """Save what the proxy's helper for a container has seen, before that helper exits.
+        """Save the observations of the proxy's helper for a container that has exited.
 
-        That is the container's calls to outside servers, and any traffic that the proxy missed.
+        These are the container's calls to outside servers, and any traffic that the proxy missed.
         """
         self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
         self._record_translated(sidecar)

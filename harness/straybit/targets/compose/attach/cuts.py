@@ -110,7 +110,7 @@ class _Cut:
         self._owners = dict(book.owners)
 
     def _other_ends(self, service: str) -> tuple[set[str], set[str]]:
-        """Return the senders and the receivers whose packets a service's firewall must drop."""
+        """Return the services from which, and those to which, a service's packets are dropped."""
         senders = {sender for sender, receiver in self._pairs if receiver == service}
         receivers = {receiver for sender, receiver in self._pairs if sender == service}
         if self._rate < 1:

@@ -57,9 +57,9 @@ class DatagramTaps:
         return [message for datagram in datagrams for message in self._read(*datagram)]
 
     def take_messages(self) -> list[CapturedMessage]:
-        """Return the UDP datagrams that were sampled since the last call, each as one message.
+        """Return the UDP datagrams sampled since the last call, each parsed as one message.
 
-        That message includes the others that its datagram carries.
+        If a datagram carries several messages, that is the outer one, which includes the rest.
         """
         messages: list[CapturedMessage] = []
         for at, link, port, payload in self._hub.ask("", "recent_datagrams", self._taken_until):

@@ -20,7 +20,7 @@ from straybit_faults.toxics.transports import with_default_aim
 
 
 class KnownLinks(Protocol):
-    """What the proxy's client must know about links: which a name means, and what they carry.
+    """The interface through which the proxy's client looks up sets of links and their traffic.
 
     This is the part of `ComposeLinks` that `DivertingServer` uses.
     """

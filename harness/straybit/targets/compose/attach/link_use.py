@@ -39,7 +39,7 @@ class LinkUse:
 
 
 def _readable_connections(events: list[TrafficEvent], capture: Capture) -> set[int]:
-    """Return a link's connections that are newer than the last one the proxy could not decrypt."""
+    """Return a link's connections that were opened after the proxy last saw encrypted traffic."""
     encrypted = [sent.connection for sent in capture.messages if sent.kind in sent.protocol.opaque]
     last_encrypted = max(encrypted, default=-1)
     opened = (event.connection for event in events if event.event == "open")

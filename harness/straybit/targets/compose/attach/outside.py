@@ -65,7 +65,7 @@ class OutsideServers:
         )
 
     def _name_switches(self, callers: Collection[str]) -> Iterator[str]:
-        """Yield advice on how to keep stores from contacting their vendors, as for updates.
+        """Yield advice on the settings that stop stores from calling their vendors' servers.
 
         There is a line for each of the given services that is a known store with such a setting.
         """
@@ -93,7 +93,7 @@ class OutsideServers:
 def _resolve(
     sidecars: Sidecars, names: Iterable[str], links: Collection[ComposeLink]
 ) -> dict[str, str]:
-    """Resolve host names inside the containers that call on these links; map addresses to names."""
+    """Map IP addresses to the given host names, as resolved inside the links' callers."""
     callers = {link.caller for link in links}
     by_address: dict[str, str] = {}
     for name in names:

@@ -34,7 +34,10 @@ from straybit.targets.compose.network.traffic import TEST, ComposeTraffic
 MIN_TRIES = 2
 """How often the test must fail before it is blamed, or before services are restarted."""
 MAX_FAILING_S = 20.0
-"""The time of failed runs after which no more than `MIN_TRIES` of them are excused."""
+"""How long the test may keep failing before straybit stops blaming closed connections.
+
+It still gets `MIN_TRIES` runs.
+"""
 STEADY_RUNS = 3
 MAX_STEADY_RUNS = 10
 """The most runs in a row that must pass while pools may have dead connections."""
@@ -48,13 +51,10 @@ WATCH_S = 2.0
 """How long the guardian waits for services to exit if no test can show that they work."""
 
 SPARE_S = 15.0
-"""How much longer than usual, beyond a margin, a run of the test may take before it hangs."""
+"""The seconds added to a multiple of the test's usual duration, to get its time limit."""
 
 RunTest = Callable[[float], str]
-"""A function that runs the test once within a time limit, and returns its failure or "".
-
-Returns why it failed, or an empty string.
-"""
+"""A function that runs the test once within a time limit, and returns its failure or ""."""
 
 SERVICES_UNDO = "services"
 """The key of the guardian's action for the services."""
@@ -116,9 +116,9 @@ class Reconnection:
         self._services.forget_past()
 
     def excuses_failure(self) -> bool:
-        """Return whether a connection that straybit closed may explain a failure of the test.
+        """Return whether the user's test may have failed because straybit closed a connection.
 
-        If so, first get the user's test to pass again.
+        If so, first get that test to pass again.
         """
         if self._failures >= self._closed.total():
             return False
@@ -145,7 +145,10 @@ class Reconnection:
         self._services.forget_past()
 
     def await_stranded_jobs(self, say: Callable[[str], None]) -> None:
-        """Wait until brokers have redelivered the messages that failed test runs left behind."""
+        """Wait until brokers have redelivered the jobs that they sent to a closed connection.
+
+        A failed run of the user's test may have left such jobs behind.
+        """
         if self._failed_at is None:
             return
         messages = ComposeTraffic(self._attachment.server).exchange().messages
@@ -246,7 +249,7 @@ class Reconnection:
         return ""
 
     def _are_servers_listening(self) -> bool:
-        """Return whether each service that listened on a port at first is listening again.
+        """Return whether each service that listened before straybit closed connections does again.
 
         A restarted service may have no health check.
         """
@@ -272,7 +275,7 @@ class Reconnection:
         return self._unreplaced().total()
 
     def _suspects(self, restarted: Collection[str]) -> set[str]:
-        """Return the callers to restart next, if the test fails after connections were closed.
+        """Return the callers to restart next, since they may not have survived closed connections.
 
         Those that have not connected again come first.
         """

@@ -58,9 +58,10 @@ class Sidecar:
 
 
 class SidecarFollower(Protocol):
-    """An object that keeps network rules in containers, and is told when these start or exit.
+    """The interface of objects that maintain firewall rules as containers start and exit.
 
-    It keeps the rules through their sidecars. Its methods are called while `Sidecars.lock` is held.
+    They install the rules through each container's helper (its sidecar).
+    Their methods are called while `Sidecars.lock` is held.
     """
 
     def refresh(self) -> None:
@@ -201,7 +202,7 @@ class Sidecars:
     # -- which containers need one -----------------------------------------------------------------
 
     def _wanted(self) -> Iterator[Sidecar]:
-        """Yield a record of the proxy helper that each running container should have.
+        """Yield a description of the proxy's helper container for each running container.
 
         Only containers of services with a network namespace of their own get one.
         """

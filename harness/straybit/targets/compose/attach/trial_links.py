@@ -54,7 +54,7 @@ class ComposeLinks(AttachedLinks):
             self.server = DivertingServer(proxies.sidecars.hub, self._taps, self)
 
     def learn(self, messages: Iterable[CapturedMessage]) -> None:
-        """Remember the messages of the baseline runs, and add the unused links to the proxy."""
+        """Store the baseline runs' messages, and register the unused links with the proxy."""
         for message in messages:
             self._baseline_wires[message.link] = [message.wire]
             self._baseline_messages[message.link, message.kind].append(message)
@@ -108,7 +108,7 @@ class ComposeLinks(AttachedLinks):
         return {link: survey.wire(link) for link in links}
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the name of the protocol to which a kind of message on a link belongs.
+        """Return the protocol that a link uses for a given kind of message.
 
         Raises FlipIdError.
         """
@@ -144,7 +144,7 @@ class ComposeLinks(AttachedLinks):
         return list(chain(*self._baseline_messages.values(), in_datagrams))
 
     def owners(self) -> Sequence[str]:
-        """Return no service names to check a flip's field against, so that any name is allowed.
+        """Return an empty list of service names, so that a flip's field may name any service.
 
         A field may begin with the name of a service, and messages can be about any service.
         """

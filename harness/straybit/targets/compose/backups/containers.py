@@ -35,7 +35,7 @@ class DrillContainers:
         self._with_files: dict[str, str] = {}
 
     def require(self, names: Collection[str]) -> None:
-        """Raise VolumeRefusedError unless the copy has the service of each named container."""
+        """Raise VolumeRefusedError if a container that a backup's test needs is not in the copy."""
         for service in sorted(set(map(service_of, names)).difference(self._model)):
             reason = self._copy.left_out.get(service)
             raise VolumeRefusedError(
@@ -88,9 +88,10 @@ class DrillContainers:
         return self._disks.agents.enter_context(closing(AgentProcess(words, self._disks.labels)))
 
     def keep_files(self, names: Collection[str]) -> None:
-        """Save containers' inline `configs` and `secrets`, for one-off containers made later.
+        """Save the files of containers' compose `configs` and `secrets`, for a backup's commands.
 
-        Compose only adds these files when it starts a container.
+        These commands may run in one-off containers that are made later.
+        Compose only adds the files when it starts a container.
         """
         for name in names:
             service = self._model[service_of(name)]

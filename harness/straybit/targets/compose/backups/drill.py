@@ -33,7 +33,7 @@ from straybit_faults.names import suggest_alternatives
 
 
 class ContainerBackups(Backups):
-    """Creates the tests of the backups that a compose file's description lists in `backups`."""
+    """A factory of backup-and-restore tests, for the entries of `backups` in a description."""
 
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
@@ -155,7 +155,7 @@ class ContainerDrill(Examiner):
             raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
 
     def _leave_out_survivors(self) -> None:
-        """Leave the files that are not erased before a restore out of the comparison of data.
+        """Keep a backup's test from checking the files that it does not erase before the restore.
 
         They would otherwise count as restored.
         """
@@ -211,7 +211,10 @@ class ContainerDrill(Examiner):
             yield is_used_up
 
     def inspect_folder(self) -> FolderChange | None:
-        """Count the old and the new files in the backup folder, or return None without one."""
+        """Count the files in the backup folder that predate the backup, and those it wrote.
+
+        Return None if the description names no backup folder.
+        """
         with self._explaining():
             return self._folders.inspect_backups()
 
@@ -287,10 +290,10 @@ class ContainerDrill(Examiner):
         return self._runner.run("restore", commands)
 
     def _is_empty(self, store: str) -> bool:
-        """Return whether an erased store will start without any files restored from the backup.
+        """Return whether a store whose data was erased will start empty, before it is restored.
 
         If only one store is tested, `restore_files` may have put a file where its first start
-        looks, so such a store never counts as empty.
+        looks. So with that command, such a store never counts as empty.
         """
         if self.is_whole:
             return not self._folders.count_new_files([store])

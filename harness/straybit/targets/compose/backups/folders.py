@@ -97,7 +97,7 @@ class StoreFolders:
                 )
 
     def doom_all(self, names: Collection[str]) -> list[str]:
-        """Choose to erase all writable mounts of the given containers, except backup folders.
+        """Select the containers' writable mounts, except backups, to be erased before a restore.
 
         Return the containers that have nothing but a backup folder to write to.
         """
@@ -165,14 +165,17 @@ class StoreFolders:
         self.agent.do(protocol.EmptyFolder(self._path_of_backups))
 
     def mark(self) -> None:
-        """Mark all files now in the data and backup volumes as old.
+        """Record which files the data and backup volumes have now, to recognise newer ones.
 
         Later counts can then tell which files a backup or a restore has written.
         """
         self.agent.do(protocol.Mark())
 
     def inspect_backups(self) -> FolderChange | None:
-        """Count the old and the new files in the backup folder, or return None without one."""
+        """Count the files in the backup folder that predate the backup, and those it wrote.
+
+        Return None if the description names no backup folder.
+        """
         if self._backups is None:
             return None
         usage = self._measure(self._path_of_backups)
@@ -193,7 +196,7 @@ class StoreFolders:
     # -- the data ----------------------------------------------------------------------------------
 
     def describe_survivors(self, pattern: str) -> str:
-        """Return a line if the workload's data is only in a mount that will not be erased.
+        """Return a warning if a backup's test would not erase the mount with the workload's data.
 
         A restore would then prove nothing. Otherwise, return an empty string.
         """

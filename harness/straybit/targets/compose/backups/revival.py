@@ -28,7 +28,7 @@ An empty server may lack a login or a peer until the restore.
 
 
 class Revival:
-    """Replaces and starts the containers that were erased to test a backup, and checks them.
+    """Recreates, starts and checks the containers whose data was erased to test a backup.
 
     `answers` tells whether each store answers at all. Methods raise BackendError.
     """

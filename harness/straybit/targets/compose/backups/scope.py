@@ -51,7 +51,7 @@ class DisasterScope:
         return list(dict.fromkeys([*self.victims, *runners]))
 
     def spare(self, keepers: Collection[str]) -> None:
-        """Exempt the containers that only hold backups from having their data erased.
+        """In a backup's test, spare the containers that only store backups from being erased.
 
         They stand for another machine.
         """
@@ -83,7 +83,10 @@ class DisasterScope:
 
     @property
     def dependents(self) -> list[str]:
-        """The containers of all callers, except the stores whose backup is tested."""
+        """The containers of the callers, which must work again after a backup is restored.
+
+        A service whose backup is tested as a store is left out, even if it is listed as a caller.
+        """
         callers = self._services.description.callers
         others = (name for name in self._services.names if name not in self.stores)
         return [name for name in others if service_of(name) in callers]

@@ -136,7 +136,7 @@ class CopyDisks:
 
     @property
     def has_had_fault(self) -> bool:
-        """Whether the current test has already had a fault of the copy's disks or containers."""
+        """Whether the current test has begun a fault of the copy's disks or containers."""
         return self._targets is not None or self.is_damaged
 
     def require_volumes(self, *names: str) -> None:
@@ -261,7 +261,7 @@ class CopyDisks:
         self.is_damaged = True
 
     def accept_state(self) -> None:
-        """Let the copy count as undamaged as it is now, since it was shown to be unharmed."""
+        """Mark the copy as reusable by later tests, since a fault was shown to be harmless."""
         self.is_damaged = False
 
     def release(self) -> None:

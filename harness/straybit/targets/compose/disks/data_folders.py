@@ -19,9 +19,9 @@ ROOT = "/"
 
 @dataclass(frozen=True, order=True)
 class DataFolder:
-    """A folder in which a store keeps data outside all volumes, and where to mount one for it.
+    """A store's data folder that is in no volume, and the mount point of a volume to hold it.
 
-    `point` is that mount point. The folder `ROOT` can have no volume.
+    `point` is that mount point. No volume can be mounted at the folder `ROOT`.
     """
 
     path: str

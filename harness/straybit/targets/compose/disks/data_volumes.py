@@ -110,9 +110,11 @@ def _select_data(
 
 
 def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
-    """Return whether a mount may hold a node's data, judging by whether it is written or empty.
+    """Return whether a container's mount may hold data, as opposed to only settings.
 
-    A program without a driver may keep its data in a single file, or begin to write only later.
+    It may if it was written to. For a store with a driver, it must also be a folder.
+    A program without a driver may keep its data in a single file, or begin to write only later,
+    so an empty mount counts for it, too.
     """
     if has_driver:
         return use.is_folder and use.was_written
@@ -122,9 +124,9 @@ def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
 def _find_at_peers(
     description: Description, with_data: Collection[ForeignMount], folders: Iterable[ForeignMount]
 ) -> list[ForeignMount]:
-    """Return the folders that a node's replicas mount at the paths where that node keeps data.
+    """Return the mounts of a store's replicas at the paths where one of its nodes keeps data.
 
-    A replica may write to its own folder only after a failover.
+    These hold data, too, although a replica may write to its own only after a failover.
     """
     places = {
         (peer, one.point)

@@ -29,13 +29,13 @@ _UNDO_KEY = "private disks"
 
 
 class PrivateDisks:
-    """Private disks that can be mounted in the place of some Docker volumes.
+    """A set of private disks (loop devices) that are mounted over some Docker volumes.
 
     They are empty at first. Only `cover` changes those volumes.
 
     The volumes must be straybit's own.
-    An engine without mount propagation gets covers by links, which rename a volume's folder.
-    For `coming_bytes`, see `CreateDisks`.
+    On an engine without mount propagation, links replace the mounts,
+    and each volume's folder is renamed. For `coming_bytes`, see `CreateDisks`.
     """
 
     agent: AgentProcess
@@ -135,10 +135,10 @@ class PrivateDisks:
         self._call(["volume", "create"], [*options, name])
 
     def _call(self, command: Sequence[str], arguments: Collection[str]) -> None:
-        """Run a `docker` command with the private disks' labels, through the cleanup process.
+        """Run a `docker` command for the private disks, with the labels that cleanup looks for.
 
-        That process, the guardian, finishes a call before it cleans up.
-        So nothing can appear too late.
+        The cleanup process (the guardian) runs it, and finishes a call before it cleans up.
+        So nothing can appear too late to be removed.
         """
         labels = [f"--label={key}={value}" for key, value in self.labels.items()]
         self.guardian.do(DockerCall((*command, *labels, *arguments)))

@@ -43,7 +43,7 @@ A flip of it makes an id that was never written.
 
 @dataclass(frozen=True)
 class DataReader:
-    """A check of what one node returns when it is asked for data that bit rot may have hit.
+    """A reader that fetches data through one node, to see whether bit rot has changed it.
 
     `compare` gets the damaged bytes, and may raise anything.
     """
@@ -54,7 +54,7 @@ class DataReader:
     """The body of the one object of the workload that this reader reads."""
 
     def read(self, rotten: bytes) -> RotRead:
-        """Read data that bit rot may have hit through one node, and return the result."""
+        """Read data through one node after bit rot, and return whether it came back intact."""
         try:
             return RotRead(self.node, self.compare(rotten))
         except ChecksumError as error:
@@ -66,7 +66,7 @@ class DataReader:
 
 @dataclass
 class StoredData:
-    """Stored data that bit rot can damage: bytes to find it in files, and reads to check it."""
+    """The data at which bit rot aims: byte strings that locate it in files, and its readers."""
 
     needles: list[Needle] = field(default_factory=list)
     readers: list[DataReader] = field(default_factory=list)
@@ -94,9 +94,9 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 
 
 def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) -> None:
-    """Upload more S3 objects, a few times, until a node's disk has one of each size in use.
+    """Upload S3 objects until a node's disk has one of each size that the workload writes.
 
-    A quorum may acknowledge a write without that node.
+    Give up after a few tries. A quorum may acknowledge a write without that node.
     Bit rot would then hit another kind of file, or find nothing in the file that it names.
     """
     sizes: set[int] = set()
@@ -114,7 +114,7 @@ def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) ->
 
 
 def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
-    """Write more keys until a node that holds only one shard has at least one of them."""
+    """Write to a sharded store until a given node holds some data for bit rot to damage."""
 
     def shows_one() -> bool:
         reading = unique.read_everywhere(TrialStage.BASELINE, unique.acknowledged).get(node)
@@ -163,7 +163,7 @@ def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
 
 
 def why_unreadable(written: Sequence[UniqueValues], node: str) -> str:
-    """Return the error with which reading from a node failed before the fault, or ""."""
+    """Return the error of the workload's read from a node before bit rot was applied, or ""."""
     for unique in written:
         reading = unique.so_far().holdings(0, TrialStage.BASELINE).get(node)
         if reading is not None and reading.error:
@@ -216,9 +216,9 @@ def _compare_object(route: S3Route, bucket: str, key: str, body: bytes, _: bytes
 
 
 def state_readers(services: ComposeServices, value: bytes) -> Iterator[DataReader]:
-    """Yield a later check of a value for each node whose `state` command prints it now.
+    """Yield a reader for each node whose `state` command now prints a given value.
 
-    The check shows whether bit rot has changed or removed that value.
+    The reader later shows whether bit rot has changed or removed that value.
     """
     for node in services.baseline_states:
         print_state = partial(services.shell, node, services.description.state[service_of(node)])

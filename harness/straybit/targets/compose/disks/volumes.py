@@ -44,7 +44,7 @@ def users_of(engine: Engine, volumes: Collection[str]) -> list[ContainerSummary]
 
 
 def mounts_of(container: ContainerDetails) -> NodeMounts:
-    """Return the mount points of a container, each with its volume if it can write to that."""
+    """Map each mount point of a container to its writable volume, or to None if it has none."""
     mounts: NodeMounts = dict.fromkeys(container.host_config.tmpfs)
     for mount in container.mounts:
         is_writable_volume = mount.type == "volume" and mount.is_writable
@@ -143,7 +143,7 @@ def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -
 
 
 def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:
-    """Raise VolumeRefusedError if a glob cannot match a file in a node's writable volumes."""
+    """Raise VolumeRefusedError if a glob for bit rot lies outside a node's writable volumes."""
     if ".." in PurePosixPath(pattern).parts:
         raise VolumeRefusedError(f"{pattern} may lead out of the volume. Write it without `..`")
     writable = [point for point, volume in mounts.items() if volume]

@@ -144,7 +144,7 @@ def build_override(
 def _proxy_for(
     proxies: dict[str, _Proxy], caller: str, ports: Collection[int]
 ) -> tuple[str, _Proxy]:
-    """Find or add a proxy for a calling service that can still listen on the given ports.
+    """Find or add a proxy for a caller's connections on which the given ports are still free.
 
     Return the name of the proxy's compose service, and the proxy.
     """

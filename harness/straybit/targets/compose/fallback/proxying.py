@@ -59,9 +59,9 @@ class FallbackProxies:
         check_connections(self.application, self.allowlist)
 
     def close_gaps(self) -> Sequence[str]:
-        """Return no services that bypass the proxies, since that cannot happen here.
+        """Return an empty list, as no connection can bypass proxies that run as compose services.
 
-        These proxies are compose services, so no connection escapes them after a restart.
+        That holds even after another service has restarted.
         """
         return ()
 

@@ -78,5 +78,8 @@ def _require_secrets(application: Application, services: Collection[str]) -> Non
 
 
 def _require_allowed(sources: Mapping[str, str], allowlist: HostAllowlist) -> None:
-    """Raise EngineError for hosts not in `allowlist`. `sources` says where each host was found."""
+    """Raise EngineError if the application uses an outside host that the user has not allowed.
+
+    `sources` says where each host was found.
+    """
     refuse_hosts({host: source for host, source in sources.items() if not allowlist.allows(host)})

@@ -51,8 +51,9 @@ class ProxyServers(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """Add a fault (a toxic) to a link's proxy, without the attribute `decoded`.
+        """Add a fault (a toxic) to a link's proxy, in a form that old proxy images accept.
 
+        The attribute `decoded` is left out.
         The proxy's image may be that of straybit 0.3, which only finds a text that is not encoded.
         """
         known = {name: value for name, value in attributes.items() if name != "decoded"}
@@ -70,7 +71,10 @@ class ProxyServers(ProxyServer):
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
-        """Return the receipts of all proxies, numbered in the order of their first fetch."""
+        """Return the fault receipts of all proxy servers, renumbered as a single sequence.
+
+        The numbers follow the order in which the receipts were first fetched.
+        """
         servers = [self._owners[proxy]] if proxy in self._owners else self._servers
         numbers = self._receipt_numbers
         receipts = []

@@ -56,7 +56,7 @@ class NewNode(ClusterChange):
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
-        """Return the mount points where a joining node gets new volumes, and those it shares."""
+        """Split a joining node's mount points into those for empty volumes, and shared ones."""
         disks = self._system.disks
         of_nodes = volumes_in(*disks.nodes().values())
         peers_mounts = disks.nodes().get(container_of(self.peer), {})
@@ -230,7 +230,7 @@ def _require_absent(services: ComposeServices, service: str, model: Model) -> No
 
 
 def _choose_peer(services: ComposeServices, service: Model) -> str:
-    """Choose an existing node whose description a joining service should get.
+    """Choose the existing node whose settings in the description a joining service inherits.
 
     It must hold data and have the same image. Refuse if such nodes differ in their roles.
     """

@@ -23,7 +23,7 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 @dataclass(frozen=True)
 class ContainerMaintenance(Maintenance):
-    """The maintenance operations on the containers of a compose file."""
+    """Creates the maintenance operations, such as updates and reboots, of a compose application."""
 
     system: ComposeSystem
 

@@ -13,7 +13,7 @@ from straybit.targets.compose.description.description import Description
 def with_service(
     description: Description, service: str, *, like: str, port: int | None
 ) -> Description:
-    """Return a description with a new service, which gets the settings of an existing one.
+    """Return the application's description with a new service, set up like an existing one.
 
     Only the `traffic` command is not copied.
     """

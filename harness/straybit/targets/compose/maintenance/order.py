@@ -38,7 +38,7 @@ class StartOrder:
             running = [name for name in running if name in needed]
 
     def healthy_before(self, name: str) -> list[str]:
-        """Return the containers that must pass their `healthcheck` before this one starts."""
+        """Return the containers whose `healthcheck` must pass before a given one may start."""
         conditions = self._needs(name, among=self._names)
         return [one for one, condition in conditions.items() if condition == "service_healthy"]
 

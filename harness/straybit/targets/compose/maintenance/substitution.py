@@ -55,7 +55,7 @@ class Substitution(ClusterChange, Examiner):
             )
 
     def _switch(self, name: str) -> None:
-        """Move a stopped container's name to the new container that replaces it."""
+        """Make a node's name refer to its replacement container, instead of the stopped old one."""
         with DeferredSignals():
             self._replaced[name] = self._services.details[name]
             self._services.switch(name, self._staged.pop(name))

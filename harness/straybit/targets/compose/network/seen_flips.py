@@ -19,7 +19,10 @@ from straybit_faults.wire import Direction, FieldClass
 
 
 class _Route(NamedTuple):
-    """The link and direction of a suggested flip, named to stay valid if the leader changes."""
+    """The link and the direction of a flip that straybit suggests to the user.
+
+    The link is named so that it stays valid if a store's leader changes.
+    """
 
     link: Link
     direction: Direction
@@ -50,10 +53,10 @@ def frequent_flips(
     *,
     min_span_s: float = 0.0,
 ) -> Iterator[Flip]:
-    """Yield a flip for each sort of recorded message, starting with the most frequent sort.
+    """Suggest a flip for each type of message in recorded traffic, the most frequent first.
 
     Each flip changes a field of the given class, such as the payload.
-    A sort only counts if its first and its last message are `min_span_s` apart.
+    A type only counts if its first and its last message are `min_span_s` apart.
     """
     sorts: dict[tuple[_Route, str, str | None], list[CapturedMessage]] = defaultdict(list)
     for message in messages:

@@ -73,7 +73,7 @@ class LinkSurvey:
         return next((wire for wire in wires if wire not in (UNKNOWN, DATAGRAM)), wires[0])
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the most likely protocol on a link that has the given kind of message.
+        """Return the protocol that a link most likely uses for a given kind of message.
 
         If there is none, return the link's main protocol.
         """
@@ -183,7 +183,7 @@ def is_only_for_datagrams(kind: str, attributes: Mapping[str, Any]) -> bool:
 
 
 def _outline(kind: str, attributes: Mapping[str, Any]) -> Toxic:
-    """Return a proxy fault with only the attributes that decide whether it acts on TCP or UDP."""
+    """Return a minimal proxy fault (a toxic), just enough to tell whether it hits TCP or UDP."""
     record = TOXICS.get(kind, Toxic)
     if not issubclass(record, Content):
         return record()

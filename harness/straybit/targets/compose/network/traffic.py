@@ -27,7 +27,10 @@ MAX_QUIET_WAIT_S = 0.5
 
 
 def link_name(caller: str, callee: str, port: int | None = None) -> str:
-    """Return the name of a link. Omit `port` for the first link between two services."""
+    """Return a link's name, `CALLER:CALLEE`, with the callee's port appended if one is given.
+
+    Omit `port` for the first link between two services.
+    """
     return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{PORT_SEPARATOR}{port}"
 
 
@@ -49,7 +52,7 @@ def without_port(end: str) -> str:
 
 
 def sender_and_receiver(link: str, direction: Direction) -> tuple[str, str]:
-    """Return the nodes between which a message travels."""
+    """Return the sender and the receiver of the messages in one direction of a link."""
     caller, callee = link_nodes(link)
     return (caller, callee) if direction is Direction.UP else (callee, caller)
 
@@ -122,7 +125,7 @@ class ComposeTraffic:
         return events
 
     def arm(self, like: CapturedMessage, aim: Mapping[str, Any]) -> None:
-        """Make the proxy flip a bit on the link, and in the direction, of a recorded message.
+        """Arm a flip in the proxy, on the same link and in the same direction as a given message.
 
         `aim` has the attributes of the `bitflip` toxic.
         """

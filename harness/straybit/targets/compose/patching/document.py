@@ -149,7 +149,7 @@ class Document:
         return self._choose([text], path, change)
 
     def _choose(self, texts: Iterable[str], path: Path, change: Callable[[Any], Any]) -> Document:
-        """Return the first candidate text of a YAML edit that has exactly the wanted effect.
+        """Return the first of several edited YAML texts that makes exactly the intended change.
 
         Once parsed, it must differ from the document only by `change` at `path`.
         """

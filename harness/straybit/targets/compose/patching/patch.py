@@ -44,7 +44,10 @@ class Patch:
     refused: tuple[Refusal, ...]
 
     def describe_refused(self) -> Iterator[str]:
-        """Yield lines on the changes that the patch lacks, which the user must make by hand."""
+        """Yield lines that list the compose changes that the user must make by hand, and why.
+
+        These are the changes that straybit could not put into its patch.
+        """
         for reason in dict.fromkeys(refusal.reason for refusal in self.refused):
             yield f"Not in the patch, because {reason}:"
             changes = [refusal.change for refusal in self.refused if refusal.reason == reason]
@@ -87,7 +90,10 @@ def patch_files(
 
 
 def _check(change: Change, replicated: Collection[str], refused: Sequence[Refusal]) -> None:
-    """Raise PatchError for a compose change that would do harm, whatever the files contain."""
+    """Raise PatchError if a suggested change must not be written into any compose file.
+
+    An example is a volume that all replicas of a service would share.
+    """
     if MASK.encode() in msgspec.json.encode(change):
         raise PatchError("a part of it is masked as a secret")
     if isinstance(change, NamedVolume | HostName) and change.service in replicated:

@@ -30,7 +30,7 @@ class Stack:
         return Stack({**self.documents, file: change(self.documents[file])})
 
     def find_home(self, service: str, key: str, *, may_extend: bool = False) -> str:
-        """Return the first compose file that defines a service, to change its setting `key` in.
+        """Return the first compose file that defines a service, as the place to add a setting.
 
         Raises PatchError if that change is not safe to write.
         With `may_extend`, it does not matter what the service inherits.

@@ -15,9 +15,9 @@ _NO_WAY = "straybit has no way to make this store checkpoint or compact"
 
 
 class DrivenBackup:
-    """Uses the drivers of some stores to stress them while their backup is tested.
+    """Makes stores checkpoint or compact through their drivers while their backup is tested.
 
-    If the stores `are_optional`, it is no error that none of them can checkpoint or compact.
+    If the stores `are_optional`, it is no error that none of them can do that.
     """
 
     def __init__(self, stores: Sequence[DrivenStore], *, are_optional: bool) -> None:
@@ -48,7 +48,7 @@ class DrivenBackup:
             yield
 
     def prepare(self) -> str:
-        """Make the stores behave as they would with much data, before a backup is tested.
+        """Prepare the stores for a backup's test, so that they act like large, slow ones.
 
         Return why that failed, or an empty string.
         """

@@ -81,13 +81,13 @@ class DrivenData:
 
     @property
     def has_values(self) -> bool:
-        """Whether a test of an update compares the values in this store's tables."""
+        """Whether the store's tables are compared before and after the application's update."""
         settings = self._run.nodes[0].settings
         is_wanted = settings.check_own_data and not settings.cache
         return is_wanted and issubclass(driver_for(settings.kind), ValueReader)
 
     def add_values(self, inventory: Inventory, store: str) -> None:
-        """Read the values in all the store's tables, to look for them again after an update.
+        """Read all tables of a store, to look for their values after the application's update.
 
         They are added to `inventory`, under the name `store`.
         """
@@ -107,7 +107,7 @@ class DrivenData:
                         yield from TableReader.of(connection).read_texts(dataset)
 
     def find_texts(self, marker: str) -> Iterator[FoundText]:
-        """Yield the store's text values that contain `marker`, as far as time allows."""
+        """Search a store's data for text values that contain a string, within a time limit."""
         if not issubclass(driver_for(self._run.nodes[0].settings.kind), TextFinder):
             return
         datasets = self._ask(()).datasets
@@ -133,7 +133,7 @@ class DrivenData:
         return self._ask_original()
 
     def with_original(self, survey: StoreSurvey) -> StoreSurvey:
-        """Add to the list of a copied store's datasets those that only the original has.
+        """Extend the list of a copied store's tables and queues by those only its original has.
 
         The original keeps them only in memory, so they were not copied.
         """
@@ -249,9 +249,9 @@ class DrivenData:
         return any(pattern.search(value) for one in variables for value in one.values())
 
     def _find_writer(self) -> str:
-        """Return a phrase for who else could write to the store, such as another service.
+        """Name a client, such as another service, that could write to a store besides straybit.
 
-        The store's own software does not count.
+        The store's own software does not count. Return "" if there is none.
         """
         services, description = self._services, self._services.description
         own = [container_of(node.name) for node in self._run.nodes]
@@ -272,7 +272,7 @@ class DrivenData:
         return self._find_test_writer()
 
     def _find_test_writer(self) -> str:
-        """Return a phrase if the test has had its own client connected to the store, or ""."""
+        """Return "a client of the test" if the test's own code has connected to a store, or ""."""
         own = (container_of(node.name) for node in self._run.nodes)
         has_client = any(map(self._services.routes.has_had_client, own))
         return "a client of the test" if has_client else ""

@@ -30,8 +30,8 @@ AskAll = Callable[[Callable[[_Driver], object]], Mapping[str, OSError]]
 class StoreInspector:
     """Asks a store's nodes how much straybit may write, and whether writing is safe at all.
 
-    It does so on behalf of a `Room`. `memory_limits` returns those of a node's container.
-    `say` gets a sentence for each thing that the servers do not tell.
+    It does so on behalf of a `Room`. `memory_limits` returns the limits of a node's container.
+    `say` gets a sentence for each question that the servers do not answer.
     """
 
     def __init__(
@@ -109,7 +109,10 @@ class StoreInspector:
         return limits
 
     def _collect(self, driver: _Driver, find: Callable[[], Iterable[T]], question: str) -> list[T]:
-        """Collect the results of a driver's query, up to where the server refuses to tell more."""
+        """Return the items that a query of a store's node yields before the node denies access.
+
+        The error is kept, to tell the user which question went unanswered.
+        """
         found: list[T] = []
         try:
             for item in find():

@@ -78,7 +78,7 @@ class DrivenStore:
     ) -> None:
         self.name = name
         self.is_kept = False
-        """Whether the store's data must stay, because a test has failed."""
+        """Whether straybit's test data must stay in the store, because a test has failed."""
         self._is_temporary = is_temporary
         self._services = services
         self._facts = facts_for(settings.kind)
@@ -158,10 +158,10 @@ class DrivenStore:
             raise OSError(str(error)) from None
 
     def _settings_in(self, container: str) -> StoreSettings:
-        """Return the store's settings, with their variables resolved for one container.
+        """Return a store's connection settings, with environment variables resolved for one node.
 
-        The other nodes are searched, too: a replica has its primary's users, but often not its
-        variables.
+        The other nodes' variables are searched, too.
+        A replica has its primary's users, but often not its variables.
         """
         sources = [self._sources[container], *self._sources.values()]
         values = {}

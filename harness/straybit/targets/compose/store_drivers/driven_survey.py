@@ -18,7 +18,7 @@ _INCLUDE = re.compile(r"(?m)^[^#\n]*\binclude\b")
 
 
 def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) -> StoreSurvey:
-    """Complete what a store's nodes have reported about themselves, from their containers.
+    """Add what a store's containers show to the settings and versions that its nodes reported.
 
     Add settings from configuration files, and the image where a node reports no version.
     """

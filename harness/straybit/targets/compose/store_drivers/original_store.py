@@ -99,7 +99,10 @@ def _with_originals(
 def _reaching(
     copies: Sequence[StoreNode[Any]], services: ComposeServices
 ) -> Iterator[tuple[list[StoreNode[Any]], Callable[[str, float], Driver[Any, Any]]]]:
-    """Yield the original's nodes that match those of a copy, and a function to connect to them."""
+    """Yield the nodes of the user's original store, and a function that connects to one of them.
+
+    They are the originals of the given nodes of a copy.
+    """
     driver = driver_for(copies[0].settings.kind)
     with _open_route(services) as route:
         run: StoreRun[Any] = StoreRun()
@@ -110,7 +113,7 @@ def _reaching(
 
 @contextmanager
 def _open_route(services: ComposeServices) -> Iterator[_Route]:
-    """Yield a function that returns an address at which to reach a port of the original.
+    """Yield a function that maps a port of an original container to an address that reaches it.
 
     The original's containers are reached from the engine's host.
     No container joins their namespaces.

@@ -64,9 +64,9 @@ class WholeUp(ApplicationChange):
         self._system.disks.note_damage()
 
     def stop(self) -> None:
-        """Replace a copy's containers with new ones, as `up` would, without starting these.
+        """Replace a copy's containers as `docker compose up` would, but do not start them yet.
 
-        The old ones are gone afterwards, so their data is looked for first.
+        The old containers are gone afterwards, so their data folders are located first.
         """
         services = self._services
         with self._explaining():
@@ -199,9 +199,9 @@ class WholeUpdate(WholeUp):
         super().__init__(system, fault, version, replaced)
 
     def _replace_containers(self) -> None:
-        """Replace the containers whose image or settings an update changes.
+        """Replace the copy's containers whose image or settings an application's update changes.
 
-        A copy lacks some settings, such as ports, so a label stands in for their change.
+        A copy lacks some settings, such as ports, so a changed label forces the replacement.
         """
         self._compose.relabel([name for name in self._changed if name in self._copy.with_jobs])
         with self._compose.stopping(self._replaced):

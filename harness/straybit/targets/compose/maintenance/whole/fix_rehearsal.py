@@ -63,7 +63,10 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
 
 
 def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
-    """Return the services that a fix recreates, and whose files outside volumes went unchecked."""
+    """Return the services that a suggested fix recreates, and whose files were not compared.
+
+    Only services that have files outside their volumes count.
+    """
     services = fault.system.backend.services
     compared = {service_of(check.service) for check in history.own_data}
     compared.update(service_of(name) for name in services.names if is_store(services, name))

@@ -144,7 +144,7 @@ def _pair_containers(copy: ApplicationCopy, names: Mapping[str, str]) -> dict[st
 
 
 def _require_container(service: str, original: UnsavedData, copy: UnsavedData) -> None:
-    """Raise InvalidTrial unless the copy has each container of a service that a fix endangers."""
+    """Raise InvalidTrial if the copy lacks a container whose data a suggested fix could lose."""
     at_risk = {one.name for one in original.containers_of(service) if one.is_running}
     at_risk.update(one.container for one in original.paths if one.service == service)
     if len(copy.containers_of(service)) < len(at_risk):

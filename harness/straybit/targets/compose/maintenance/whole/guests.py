@@ -32,7 +32,10 @@ class EarlyGuest:
     owner: str
 
     def diagnose(self) -> Cause:
-        """Explain that a container stays down since it starts before its namespace's owner."""
+        """Return the diagnosis that a container started before the one whose namespace it shares.
+
+        That is why it stays down.
+        """
         return starts.starts_before_owner(
             service_of(self.name),
             service_of(self.owner),

@@ -146,9 +146,9 @@ class CopyMachine(Machine):
         return self._has_policy(name)
 
     def _note_dead_machine(self) -> None:
-        """Record the defect that nothing starts by itself after a reboot.
+        """Record, as a defect of the application, that no service restarts after a reboot.
 
-        The test fails for that, and goes on to judge the data after `up`.
+        The test fails for that, and goes on to judge the data after `docker compose up`.
         """
         host = self._host
         if not any(defect.sentence == _DEAD_MACHINE for defect in host.defects):
@@ -272,7 +272,7 @@ class OrderlyMachine(CopyMachine):
         return "; ".join(filter(None, map(Stop.describe, self._stops.values())))
 
     def diagnose(self) -> Cause | None:
-        """Return why a node with data was killed instead of stopping gracefully, if one was."""
+        """Return why a node with data had to be killed at a shutdown, or None if none was."""
         stops = (stop for name, stop in self._stops.items() if name in self._with_data)
         return next(filter(None, map(Stop.diagnose, stops)), None)
 

@@ -115,7 +115,7 @@ class ServiceUpdate(ApplicationChange):
         return set[IPv4Address]().union(*self._old.values())
 
     def _callers_of_new(self) -> set[str]:
-        """Return the services that have connected to an updated service's new container.
+        """Return the services that have connected to a service since it got its new container.
 
         Raises BackendError.
         """

@@ -19,7 +19,7 @@ Most migrations that cannot resume fail at the first.
 
 @dataclass(frozen=True, kw_only=True)
 class KillPoint:
-    """When to kill a database migration: before its first change after so many `commits`.
+    """The point at which to kill a database migration: its first change after `commits` commits.
 
     With `takes_transaction`, it is also killed just before it commits a transaction.
     """
@@ -73,10 +73,11 @@ Kill = SqlKill | SqliteKill
 
 
 def next_point(kills: Sequence[Kill]) -> KillPoint | None:
-    """Return when to kill a migration's next attempt, or None after enough kills.
+    """Return the point at which to kill a database migration next, or None after enough kills.
 
     One kill is just before a commit.
-    A second one inside a transaction shows that this is too long for any attempt to get further.
+    A second kill inside a transaction shows that the transaction is too long for any attempt
+    to get further.
     """
     in_transaction = sum(isinstance(kill, SqlKill) and kill.is_in_transaction for kill in kills)
     steps = STEPS[len(kills) - in_transaction :]

@@ -93,7 +93,10 @@ class Migrators:
         return starts >= MAX_STARTS or self._containers.status(name) not in STARTED
 
     def find_running(self) -> set[str]:
-        """Return the updated services that have a running container, including those of hooks."""
+        """Return the services that an application's update has started, and that are running.
+
+        The containers of compose's hooks count, too.
+        """
         return set(self._find_containers(STARTED).values()) & self.services
 
     def find_failed(self) -> set[str]:

@@ -65,12 +65,15 @@ class SqlTrigger:
         self._next_event = max((one.seq + 1 for one in self._server.traffic().passages), default=0)
         self.calls = StoreCalls(self._wires)
         self.changed_at = 0.0
-        """When a statement of a migration has last been passed on."""
+        """When the proxy last let a statement of a migration through."""
         self.has_changed_schema = False
         """Whether the last start changed a schema while it could have been killed."""
 
     def read(self) -> list[CapturedMessage]:
-        """Record an update's latest requests to the stores, and return the stores' replies."""
+        """Record the requests that a migration has sent to the stores since the last call.
+
+        Return the stores' replies.
+        """
         events = self._server.traffic(self._next_event).passages
         if events:
             self._next_event = events[-1].seq + 1
@@ -79,7 +82,7 @@ class SqlTrigger:
         return [message for message in capture.messages if message.direction is Direction.DOWN]
 
     def find_other_ways(self) -> Iterator[tuple[str, str]]:
-        """Yield each SQL store that an update may have reached without the proxy, and why."""
+        """Yield each SQL store that a migration may have reached without the proxy, and why."""
         host = self._host
         for store in (store for store in host.driven if store.data.has_tables):
             traffic = StoreTraffic(host.services, host.links, store)
@@ -132,7 +135,7 @@ class SqlTrigger:
 
 
 def _find_store_kinds(host: ComposeHost) -> dict[str, str]:
-    """Map each service of a store, or of its proxies, to the kind of store. Skip caches."""
+    """Map each service that runs a store, or a proxy for one, to the store's kind. Skip caches."""
     services = host.services
     known = {service_of(name): services.known_store(name) for name in services.names}
     kinds = {service: store.kind for service, store in known.items() if store}

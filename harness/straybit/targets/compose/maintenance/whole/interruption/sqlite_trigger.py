@@ -44,7 +44,7 @@ class SqliteTrigger:
         return sorted(self._migrators.services.intersection(self._points[_volume_of(path)]))
 
     def locate(self, path: str, service: str = "") -> tuple[str, str]:
-        """Translate a path in a volume into a service that mounts it, and the path it sees.
+        """Return a service that mounts a volume's file, and the file's path in that service.
 
         The given path begins with the name of the volume.
         """
@@ -57,7 +57,7 @@ class SqliteTrigger:
         return self._agent.ask(protocol.ListChanged(self._volumes), list[str])
 
     def count(self) -> list[Commits]:
-        """Return the commits to each SQLite database since the last watched migration began."""
+        """Count each SQLite database's commits since the latest attempt of a migration began."""
         return self._agent.ask(protocol.CountCommits(), list[Commits])
 
     @contextmanager

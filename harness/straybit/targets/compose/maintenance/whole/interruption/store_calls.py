@@ -26,7 +26,7 @@ _UNKNOWN = -1
 
 
 class StoreCalls:
-    """A record of the requests that services have sent to the stores during an update.
+    """A record of the requests that services sent to the stores while the application was updated.
 
     The `sql_links` lead to PostgreSQL or MySQL.
     """
@@ -42,7 +42,7 @@ class StoreCalls:
         """The services that may have written to another kind of store, each with that store."""
 
     def add(self, capture: Capture) -> None:
-        """Record the requests to the stores in newly captured traffic of an update."""
+        """Add the services' requests to the stores, from newly captured traffic, to the record."""
         for link, reason in capture.unreadable:
             if link in self._sql_links:
                 self.unread[link_ends(link)] = reason
@@ -78,5 +78,5 @@ class StoreCalls:
         return Request.of(message)
 
     def find_unheld_change(self) -> Request | None:
-        """Return the first SQL request that changed a schema without the proxy holding it back."""
+        """Return a migration's first change of a schema that the proxy did not hold for a kill."""
         return next(map(Request.of, self._unheld_changes), None)

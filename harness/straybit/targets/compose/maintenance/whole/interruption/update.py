@@ -219,7 +219,7 @@ class _Course:
             yield from self._find_other_stores()
 
     def _find_missed(self) -> Iterator[Gap]:
-        """Yield a gap if a migration's only kill came too late, after its last commit.
+        """Yield a gap if a migration went untested, as it was only killed after its last commit.
 
         That is so if it got past the planned point, and had nothing left to do.
         """
