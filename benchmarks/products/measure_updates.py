@@ -9,15 +9,13 @@ from __future__ import annotations
 import argparse
 import json
 import shutil
-import subprocess
-import sys
-import traceback
 from collections.abc import Collection
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
-from measure import record
-from product import ROOT, CommandFailed, Product
+from product import ROOT, Product
+from runs import add_to_description, draft_suite, parse_arguments, run_for_each, run_logged
 from update_by_hand import Witness, before_update
 from update_recipes import RECIPES, Recipe
 from update_table import Measurement, write_row
@@ -31,17 +29,11 @@ KILLED_TEST = "test_the_next_update_survives_a_kill"
 STEPS = ("drafted", "accepted", "killed", "witness")
 
 
-def accept(product: Product, names: Collection[str]) -> None:
-    """Append the line that accepts some changes to the description, as a user does."""
-    with (product.folder / "chaos-tests/straybit.yaml").open("a") as description:
-        description.write(f"  accept_gaps: {json.dumps(list(names))}\n")
-
-
 def run_test(product: Product, name: str, report: Path) -> None:
     shutil.rmtree(report, ignore_errors=True)
     options = ("-n0", "-k", name, "--straybit-no-fix", f"--straybit-report={report}")
     command = ("pytest", "chaos-tests", *options)
-    record(product, report.with_suffix(".txt"), *command, exit_codes=[0, 1])
+    run_logged(product, report.with_suffix(".txt"), *command, exit_codes=[0, 1])
 
 
 def measure(recipe: Recipe, run: Path, steps: Collection[str]) -> None:
@@ -50,14 +42,13 @@ def measure(recipe: Recipe, run: Path, steps: Collection[str]) -> None:
     with before_update(recipe) as update:
         product = update.product
         if set(steps) != {"witness"}:
-            command = ("straybit", "init", "--file=compose.yaml")
-            record(product, run / "init.txt", *command, exit_codes=[0])
+            draft_suite(product, run)
         update.name_new_image()
 
         if "drafted" in steps:
             run_test(product, UPDATE_TEST, run / "drafted")
         if recipe.accepts and not {"accepted", "killed"}.isdisjoint(steps):
-            accept(product, recipe.accepts)
+            add_to_description(product, {"accept_gaps": recipe.accepts})
         if recipe.accepts and "accepted" in steps:
             run_test(product, UPDATE_TEST, run / "accepted")
         if "killed" in steps and not recipe.new.is_planted:
@@ -88,29 +79,20 @@ def read_measurement(recipe: Recipe, run: Path) -> Measurement:
     )
 
 
+def measure_row(steps: Collection[str] | None, row: str) -> None:
+    if not steps:
+        shutil.rmtree(REPORTS / row, ignore_errors=True)
+    measure(RECIPES[row], REPORTS / row, steps or STEPS)
+    write_row(read_measurement(RECIPES[row], REPORTS / row))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("rows", nargs="*", metavar="PRODUCT", help="default: all of them")
     parser.add_argument(
         "--only", nargs="+", choices=STEPS, help="repeat these steps, and keep the other results"
     )
-    options = parser.parse_args()
-    if unknown := [row for row in options.rows if row not in RECIPES]:
-        parser.error(f"There is no product {unknown[0]}. Choose from: {', '.join(RECIPES)}")
-
-    failed = []
-    for row in options.rows or RECIPES:
-        print(f"Measuring {row}.", flush=True)
-        if not options.only:
-            shutil.rmtree(REPORTS / row, ignore_errors=True)
-        try:
-            measure(RECIPES[row], REPORTS / row, options.only or STEPS)
-            write_row(read_measurement(RECIPES[row], REPORTS / row))
-        except (CommandFailed, subprocess.CalledProcessError, ValueError):
-            traceback.print_exc()  # the others take long, so they go on
-            failed.append(row)
-    if failed:
-        sys.exit(f"These rows could not be measured, and are unchanged: {', '.join(failed)}")
+    options = parse_arguments(parser, RECIPES)
+    run_for_each(options.products, partial(measure_row, options.only))
 
 
 if __name__ == "__main__":

@@ -9,8 +9,10 @@ front           the service that publishes a port
 folders         those that must exist before the first start
 ready           a command that succeeds once the product can be installed
 install         a command for each service, or for `visitor`, in this order
-commands        `prepare`, `write` and `read`, as they are added to the description
+commands        `prepare`, `write` and `read`, for the old data, and for writes without a visit
 state           for by_hand.py: a command for each store, which shows what `read` cannot
+
+Each visit-KIND.yaml is as `straybit record` has written it; see record_visits.py.
 """
 
 from __future__ import annotations
@@ -35,6 +37,8 @@ ROOT = HERE.parents[1]
 PRODUCTS = {
     file.parent.name: YAML(typ="safe").load(file) for file in sorted(HERE.glob("*/product.yaml"))
 }
+PASSWORD = "correct-horse"
+"""The password of the account that each product.yaml installs."""
 START_TIMEOUT_S = 240
 FIRST_WRITES = 5
 """So many of each kind are the product's old data."""

@@ -34,17 +34,20 @@ FAULTS = {
     "bit rot": ("test_bit_rot",),
 }
 """How the names of the tests in each column begin."""
-COLUMNS = ("product", "suite", *FAULTS, "runs", "seconds")
+COLUMNS = ("product", "suite", *FAULTS, "straybit", "runs", "seconds")
 NO_TEST = "-"
 
 Run = Sequence[SuiteTest]
 
 
-def column_of(test: SuiteTest) -> str:
+def column_of(test: SuiteTest) -> str | None:
+    """Only a skipped test may lack a column, such as that of an update that nobody has pulled."""
     name = test.id.rpartition("::")[2]
     for column, beginnings in FAULTS.items():
         if name.startswith(beginnings):
             return column
+    if test.status == SKIPPED:
+        return None
     raise ValueError(f"The table has no column for {name}.")
 
 
@@ -92,7 +95,8 @@ def read_row(name: str, suite: str, folders: Sequence[Path]) -> str:
         raise ValueError(f"A report of {name} is incomplete: {reasons[0]}")
     cells = [describe_cell(column, [result.tests for result in results]) for column in FAULTS]
     took_s = statistics.median(float((folder / "seconds").read_text()) for folder in folders)
-    return format_row([*label(name, suite), *cells, str(len(results)), f"{took_s:.0f}"])
+    versions = ", ".join(sorted({result.straybit for result in results}))
+    return format_row([*label(name, suite), *cells, versions, str(len(results)), f"{took_s:.0f}"])
 
 
 def fill_page(page: str, reports: Mapping[tuple[str, str], Sequence[Path]]) -> str:

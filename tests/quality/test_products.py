@@ -52,6 +52,12 @@ def test_a_test_without_a_column_is_refused(table):
         table.describe_cell(REBOOT, [[SuiteTest(id="test_chaos.py::test_new", status="failed")]])
 
 
+def test_a_skipped_test_needs_no_column(table):
+    """Each suite has the tests of the next update, and no product has an update."""
+    update = SuiteTest(id="test_chaos.py::test_the_next_update_keeps_the_data", status="skipped")
+    assert table.describe_cell(REBOOT, [[reboot("passed"), update]]) == "passed"
+
+
 def test_the_page_has_only_rows_of_todays_products(table):
     """Its columns and versions are today's; if not, run `make products`."""
     page = table.PAGE.read_text()
