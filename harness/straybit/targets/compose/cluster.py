@@ -70,7 +70,7 @@ def compose_site(system: ComposeSystem) -> Site:
 
 
 def _described_nodes(host: ComposeHost) -> list[str]:
-    """Return the containers and nodes that the description treats as members of the cluster.
+    """Return the names of the nodes that the description lists in its groups, stores or commands.
 
     Without groups or stores, the services with commands may be mere clients. The list is then
     empty, so that all services count.
@@ -97,9 +97,9 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
 
 
 def _keep_data(system: ComposeSystem) -> None:
-    """After a failed test, keep the stores' data, and give the next test a new copy.
+    """After a failed test, skip removing straybit's data from the stores, and retire the copy.
 
-    The failed test may have destroyed anything.
+    The next test gets a new copy, since the failed one may have destroyed anything.
     """
     if system.copy_disks is not None:
         system.copy_disks.is_spent = True
@@ -108,7 +108,7 @@ def _keep_data(system: ComposeSystem) -> None:
 
 
 def _first_addresses(host: ComposeHost, node: str) -> list[int]:
-    """Return a node's IP addresses as sorted numbers, as the key for the order of restarts.
+    """Return a node's IP addresses as sorted numbers, to restart nodes in the order of those.
 
     Docker gives out the lowest free address, and peers may remember the old ones.
     """

@@ -22,7 +22,7 @@ class FailingTestError(TargetError):
 
 
 class LostContainerError(EngineError):
-    """Raised when a container was removed, and straybit cannot go on with a new one."""
+    """Raised when a node's container was removed, and straybit cannot continue with a new one."""
 
 
 class LeakyCutError(EngineError):

@@ -119,7 +119,7 @@ class Launcher:
             self.say(warning)
 
     def _adjust(self, application: Application) -> None:
-        """Keep the stores in newly created containers from calling their makers, as for updates."""
+        """Turn off telemetry and checks for updates in the stores' newly created containers."""
         services: dict[str, dict[str, Any]] = {}
         for summary in application.summaries():
             service = application.service_in(summary)
@@ -134,7 +134,10 @@ class Launcher:
 
 @contextmanager
 def _closing(guardian: Guardian) -> Iterator[Guardian]:
-    """Close the cleanup process after the block, without letting its errors hide the block's."""
+    """Stop straybit's cleanup process after the block, once it has undone the run's changes.
+
+    An error in the cleanup does not hide an error of the block.
+    """
     with clean_up_on_error(guardian.close):
         yield guardian
     guardian.close()

@@ -72,17 +72,17 @@ class ProxiedApplication:
     await_stranded_jobs: Callable[[], None] = lambda: None
 
     def may_keep_data(self) -> bool:
-        """Return whether anything that the nodes store can outlive this run."""
+        """Return whether any data that tests write to the nodes can outlive this run."""
         services = self.services
         if services.copy is not None:
             return False
         return not self.is_temporary or bool(services.description.may_damage)
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
-        """Record the baseline with `record_baseline`, and repeat that while straybit is at fault.
+        """Do the baseline runs, and repeat them while straybit itself may have spoiled them.
 
-        It is at fault if a connection that it has closed may explain a failure, or if the proxy's
-        handling of a link's TLS needs a change. Return the baseline.
+        That is so if a connection that it has closed may explain a failure, or if the proxy's
+        handling of a link's TLS needs a change. Return the result of `record_baseline`.
         """
         while True:
             try:

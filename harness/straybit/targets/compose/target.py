@@ -83,7 +83,7 @@ class Compose(msgspec.Struct, frozen=True):
 
 
 class PatchedCompose(Compose, frozen=True, kw_only=True):
-    """A compose application as a target whose copies get straybit's suggested fix as an update."""
+    """A compose application to test with straybit's suggested fix, applied to each copy."""
 
     patch: PatchedFiles
 
@@ -200,7 +200,7 @@ def _share_seed(
     starters: CopyStarters,
     description: Description,
 ) -> None:
-    """Let the other pytest processes fill their copies from the same files as this working copy."""
+    """Share the snapshot of files that filled a working copy with the other pytest processes."""
     if services.copy and disks:
         capacity = disks.measure_capacity()
         starters.share(services.copy, description, private_bytes=capacity)
@@ -213,7 +213,7 @@ def _learn(
     folder: Path,
     guard: OriginalGuard | None,
 ) -> ComposeSystem:
-    """Build the system that trials test for a compose application, and do its baseline runs."""
+    """Build the object through which trials test a compose application; do its baseline runs."""
     send = _sender(target, host.services, folder)
     system = compose_system(host, send and guarded(send, guard), setup)
     system.learn()

@@ -204,7 +204,7 @@ class ServiceCheck:
         self._proof.of_healthcheck = trace
 
     def learn_requests(self, visit_pages: Callable[[], None]) -> None:
-        """Learn which store requests a caller's web pages cause, if it has only just started.
+        """Learn which store requests a newly started caller sends when its pages are visited.
 
         So soon after a start, no other request counts as proof that it works.
         """
@@ -212,7 +212,10 @@ class ServiceCheck:
             self._proof.add_usual(self._traffic.find_caused(self.name, visit_pages))
 
     def trust_healthcheck(self, since: float) -> None:
-        """Accept a caller's `healthcheck` as proof for the store requests that only it sends."""
+        """Let a caller's `healthcheck` supply the required store requests that nothing else sends.
+
+        Those usually do not count as proof that the caller works, so each is recorded as a gap.
+        """
         for store, kinds in self.settings.requests.items():
             own = self._working_kinds(store, since)
             with_healthcheck = self._working_kinds(store, since, trusts_healthcheck=True)
@@ -264,15 +267,16 @@ class ServiceCheck:
         return Problem(kind, line, self.name)
 
     def _has_shown_all(self, store: str, since: float) -> bool:
-        """Return whether the traffic read so far has all requests that a caller must send a store.
+        """Return whether a caller is already known to have sent a store all required requests.
 
-        A success stays one, but a subscription may have ended, so it does not count here.
+        Only the traffic parsed so far counts. A subscription in it does not, since it may have
+        ended.
         """
         shown = self._kinds_in(self._traffic.log, store, since) - {SUBSCRIBE}
         return shown.issuperset(self.settings.requests[store])
 
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
-        """Yield a phrase on a caller's other requests to a store, when a required kind is missing.
+        """Describe the requests that a caller did send to a store, when a required kind is missing.
 
         An error of an unspecific request is left out if another request has succeeded: many clients
         begin with an optional request that older servers refuse.

@@ -24,7 +24,7 @@ MAX_JSON_BYTES = 8 << 20
 
 
 class PageBody(Enum):
-    """The content types of HTTP replies whose body is read. Each includes the one before it."""
+    """Which HTTP replies have their body read: HTML only, also JSON, or any."""
 
     HTML = auto()
     JSON = auto()

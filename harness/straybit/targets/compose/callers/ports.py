@@ -38,7 +38,7 @@ def listening_ports(services: ComposeServices, container: str) -> set[int]:
 
 
 def await_servers(services: ComposeServices, timeout_s: float) -> tuple[str, ...]:
-    """Wait until the services that are meant to be called listen; return those that do not."""
+    """Wait until the services that should be servers listen on a port; return those that do not."""
     with waiting_for("the services to listen", timeout_s):
         return await_no_problems(lambda: _find_silent(services), LIVE, timeout_s, every_s=POLL_S)
 

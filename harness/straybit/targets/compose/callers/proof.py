@@ -30,9 +30,9 @@ _Connection = tuple[str, int]
 def trace_of(
     log: RequestLog, caller: str, periods: Sequence[tuple[float, float]]
 ) -> ConnectionTrace:
-    """Return the requests that a caller sent on short-lived connections in each of `periods`.
+    """Return the requests that a caller sent in every given time span, on short-lived connections.
 
-    Such a connection began and ended within the period.
+    Such a connection began and ended within the span.
     """
     by_connection = _by_connection(log.requests(caller, since=-math.inf))
     closed = [own for connection, own in by_connection.items() if not log.is_open(connection)]
@@ -47,9 +47,9 @@ def trace_of(
 def find_caused_shapes(
     requests: Sequence[Request], visits: Sequence[tuple[float, float]]
 ) -> set[str]:
-    """Return the shapes of the requests that began in each of the given periods, and only then.
+    """Return the kinds of request that occur in every given time span, and never outside them.
 
-    A request's shape is its text without ids and numbers.
+    Each kind is given as a shape: the request's text without ids and numbers.
     """
     by_visit = [{one for one in requests if began <= one.began <= ended} for began, ended in visits]
     uncaused = set(requests).difference(*by_visit)
@@ -69,9 +69,10 @@ class RequestProof:
         self._usual_shapes: set[str] = set()
 
     def add_usual(self, shapes: Iterable[str]) -> None:
-        """Accept store requests like these as proof that a service works, even right after a start.
+        """Accept requests to a store with the given shapes as proof that their sender works.
 
-        `shapes` are requests without their ids and numbers.
+        They count even right after its start. A shape is a request's text without its ids and
+        numbers.
         """
         self._usual_shapes.update(shapes)
 

@@ -111,10 +111,10 @@ class CallerTraffic:
         return trace_of(self.read(), self.node_of(container), periods)
 
     def find_caused(self, container: str, action: Callable[[], object]) -> set[str]:
-        """Run `action` a few times; return the requests that a container sends then, and only then.
+        """Find the store requests that `action` makes a container send, by running it repeatedly.
 
-        They are given as shapes, without ids and numbers. A pause follows each run, and is at least
-        as long as the run.
+        They are those that come during each run, and never in the pause after it, which is at least
+        as long. They are given as shapes, without ids and numbers.
         """
         periods = []
         for _ in range(TRACED_RUNS):

@@ -51,10 +51,10 @@ _PROBE = "callers"
 
 
 class CallerWatch:
-    """Checks that the callers work and that the visitor is served, before and during trials.
+    """Checks that the callers work and that the visitor's requests succeed, in and before trials.
 
-    Each function in `visits` replays a recorded browser visit in a session that began after the
-    given time, and returns what fails. Methods raise BackendError and ProxyError.
+    Each function in `visits` replays a recorded visit in a session that began after the given time,
+    and returns what fails. Methods raise BackendError and ProxyError.
     """
 
     def __init__(
@@ -69,7 +69,7 @@ class CallerWatch:
         self._health = ContainerHealth(services)
         self._traffic = CallerTraffic(services, links.server, services.description.callers)
         self._broken: dict[str, str] = {}
-        """The dependents that did not work before the last trial, each with the reason."""
+        """The callers that did not work before the last trial, each with the reason."""
         self._left_out: dict[str, str] = {}
         self._with_connections: set[str] = set()
         """The services whose connections straybit has closed."""
@@ -79,9 +79,10 @@ class CallerWatch:
 
     @cached_property
     def _checks(self) -> list[ServiceCheck]:
-        """The objects that probe each caller's container, with callees first and consumers last.
+        """The objects that probe each caller's container, in the order in which they run.
 
-        A consumer of a queue has nothing to acknowledge while its producer fails.
+        A service comes after those that it calls. A consumer of a queue comes last, since it has
+        nothing to acknowledge while its producer fails.
         """
         services = self._services
         if not services.description.callers:
@@ -119,7 +120,7 @@ class CallerWatch:
 
     @property
     def links(self) -> set[ComposeLink]:
-        """The links that have been used, and those that the compose file suggests."""
+        """The links between services that were used, or that the compose file suggests."""
         proxies = self._services.proxies
         used = proxies.used | proxies.bypassed if isinstance(proxies, Attachment) else set()
         return used | self._guessed_links
@@ -278,10 +279,10 @@ class CallerWatch:
         return HealthProbe(_PROBE, run, is_symptom=is_symptom, dependent=check.name)
 
     def _find_missing_requests(self, check: ServiceCheck, since: float) -> list[Problem]:
-        """Return a problem for each store that a caller does not use again, as its last probe.
+        """Return a problem for each store that a caller has not used again after a fault.
 
-        If a restarted service is known to break when a connection is closed, its connections are
-        left open.
+        This is the caller's last probe. If a restarted service is known to break when a connection
+        is closed, its connections are left open.
         """
         is_new = check.started_at > self._prepared_at
         is_fragile = service_of(check.name) in self._services.fragile
@@ -291,7 +292,7 @@ class CallerWatch:
 
     @contextmanager
     def also_checking(self, find_problems: Callable[[str], list[Problem]]) -> Iterator[None]:
-        """During the block, also run `find_problems` on each caller whose other probes pass."""
+        """During the block, add a last probe for each caller, run if its other probes pass."""
         self._last_checks.append(find_problems)
         try:
             yield
@@ -299,7 +300,7 @@ class CallerWatch:
             self._last_checks.remove(find_problems)
 
     def behind(self, name: str) -> list[str]:
-        """Return a container, and the containers of the callers that it calls in turn.
+        """Return a container's name, and those of the callers' containers that it calls.
 
         For a name that stands for the whole application, return all callers.
         """

@@ -306,7 +306,7 @@ class Application(ContainerGroup):
         return {**dict(read_env_files(self._env_files[-1])), **users_environment()}
 
     def read_included_variables(self) -> dict[str, str]:
-        """Return the variables that only the files in a compose file's `include` can use."""
+        """Return the environment variables that only the compose files under `include` can use."""
         return dict(read_included_env_files(with_referenced(self._files_read)))
 
     def _read_model(self, *options: str) -> Model:

@@ -109,9 +109,9 @@ class ApplicationCopy(Application):
         self.gate = gate
         """The id of the gate, a container that is in all of the copy's networks."""
         self.blocked_hosts = blocked_hosts
-        """Returns the outside hosts that each service has called in vain so far."""
+        """Returns the outside hosts that each service has tried to call so far."""
         self.find_view_gaps = find_view_gaps
-        """Returns a gap for each service that needed more of the engine than its view shows."""
+        """Returns a gap for each service that needed more than the copy's imitated Docker API."""
         self.start_s = 0.0
         """How long the copy's containers took to run, and to pass their `healthcheck`."""
         self.has_data = False
@@ -134,7 +134,7 @@ class ApplicationCopy(Application):
         """Makes sure that the anonymous volumes of the copy's containers are removed in the end."""
 
     def use(self, version: CopyVersion) -> None:
-        """Write a copy's compose files with the configuration in `version`.
+        """Overwrite a copy's compose files with the given configuration, such as that of an update.
 
         The containers only change at the next `docker compose up`.
         """
@@ -157,7 +157,7 @@ class ApplicationCopy(Application):
         self.model = {**self._all_profiles, "services": active}
 
     def begin_with_next(self, services: Collection[str]) -> None:
-        """Apply a pending update to the given services only, in the copy's compose files.
+        """Make the given services of a copy start out updated, by changing its compose files.
 
         The result becomes the `first_version`, from which later updates begin.
         """

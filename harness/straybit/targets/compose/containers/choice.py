@@ -28,7 +28,10 @@ class ApplicationChoice:
             raise ValueError("--file cannot be used with --container or --label.")
 
     def find(self, engine: Engine) -> ContainerGroup:
-        """Return the application that the user's files or containers select. Raises EngineError."""
+        """Return the application that the user has chosen, by its compose files or its containers.
+
+        Raises EngineError.
+        """
         if self.containers or self.labels:
             return Selection(engine, self.containers, self.labels)
         return Application(engine, self.files)

@@ -196,7 +196,7 @@ class ComposeCommands:
     def _have_all_finished(self) -> bool:
         """Return whether all of the copy's containers that may be one-off jobs have exited.
 
-        A service that is new may be such a job, or may never end.
+        A service that an update adds may be such a job, like a migration, or may run forever.
         """
         return not self._list_others()
 

@@ -119,7 +119,7 @@ class ComposeContainers(Containers):
         self.unread_logs.skip_to_end(self.names)
 
     def forget_finished(self) -> None:
-        """Ignore the containers that have exited before the first fault, such as a migration.
+        """Stop watching the containers that exited before the first fault, such as migrations.
 
         Tell the user about those that have failed.
         """
@@ -139,7 +139,7 @@ class ComposeContainers(Containers):
             gate.learn(variable, value)
 
     def status(self, name: str) -> str:
-        """Return the engine's word for the state of a container, such as `running`, or `gone`."""
+        """Return Docker's word for the state of a container, such as `running`, or else `gone`."""
         try:
             return self.inspect(name).state.status
         except EngineError as error:
@@ -158,7 +158,7 @@ class ComposeContainers(Containers):
         return self.clock.from_unix(self.inspect(name).state.started_unix)
 
     def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
-        """Return Docker's own names for containers that straybit names after their services."""
+        """Translate straybit's names of containers, such as `web#2`, into Docker's own."""
         return tuple(self._engine_names[name] for name in names)
 
     def replicas_of(self, service: str) -> list[str]:
@@ -175,14 +175,14 @@ class ComposeContainers(Containers):
     # -- straybit's own containers -----------------------------------------------------------------
 
     def switch(self, name: str, id: str) -> None:
-        """Make a node's name refer to another container. Neither container may be running."""
+        """Make a node's name refer to another container. Both containers must be stopped."""
         addresses = self.details[name].network_settings  # it will get these when it starts
         self.unread_logs.save(name)
         self._use_container(name, id)
         self.details[name] = msgspec.structs.replace(self.details[name], network_settings=addresses)
 
     def admit(self, name: str, id: str) -> None:
-        """Add a new container to those under test. It is empty, so it may always be stopped."""
+        """Add a new container to those under test. It has no data, so it may be stopped."""
         self.starting(name)
         self.expect_exit(name)
         self._use_container(name, id)
@@ -194,7 +194,7 @@ class ComposeContainers(Containers):
         self.names = [*self.names, name]
 
     def forget(self, name: str) -> None:
-        """Remove an exited container from those under test, which undoes `admit`."""
+        """Remove a container that was added during a test from those under test, once it exits."""
         self.names = [other for other in self.names if other != name]
         self._containers = {one: id for one, id in self._containers.items() if one != name}
         self._keepers[name].close()
@@ -276,7 +276,7 @@ class ComposeContainers(Containers):
             self.lose(name, "its new container bypasses the proxies; see `straybit doctor`")
 
     def _finish_replacement(self, name: str) -> None:
-        """Refresh the cached facts about a node whose replacement container has just started.
+        """Reread the facts about a node whose replacement container has just started.
 
         Those are Docker's name for the container, and whether it may be stopped.
         """
@@ -298,7 +298,7 @@ class ComposeContainers(Containers):
         return self._keepers[service].address(port)
 
     def _follow_ports(self, name: str) -> None:
-        """Keep a container's published ports reserved, in case it exited or restarted by itself."""
+        """Keep a container's published host ports reserved while it is down, as after a crash."""
         try:
             self._keepers[name].update()
         except EngineError as error:
@@ -419,7 +419,7 @@ class ComposeContainers(Containers):
         return DEFAULT_GRACE_S if grace_s is None or grace_s < 0 else grace_s
 
     def stop_together(self, names: Collection[str], *, is_patient: bool = False) -> None:
-        """Stop the given containers, and the containers that share their namespaces.
+        """Stop the given containers, and the containers that share their Linux namespaces.
 
         With `is_patient`, each gets its own stop timeout instead of straybit's.
         """
@@ -430,9 +430,9 @@ class ComposeContainers(Containers):
             self.terminate(name, grace_s=self.grace_of(name) if is_patient else GRACE_S)
 
     def start_together(self, names: Collection[str]) -> None:
-        """Start stopped containers and those in their namespaces, without waiting for health.
+        """Start stopped containers, and the containers that share their Linux namespaces.
 
-        This does not wait for straybit's proxies either.
+        This waits neither for their health checks nor for straybit's proxies.
         """
         for name in self.with_guests(names):
             if self.ended(name) is not None:  # its restart policy may have been faster

@@ -18,7 +18,7 @@ _ID = re.compile(r"[0-9a-f]{64}")
 
 
 def inspect_with_network_names(id: str, api: APIClient) -> dict[str, Any]:
-    """Return what the engine says about a container, with a name for each of its networks.
+    """Return Docker's description of a container, with a name for each of its networks.
 
     Compose 2.26 refers to an external network by its id, and all networks of a copy are external.
     """

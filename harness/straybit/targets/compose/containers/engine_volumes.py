@@ -8,6 +8,6 @@ from straybit.backends.containers.engine import Engine
 
 
 def list_volumes(engine: Engine) -> dict[str, dict[str, Any]]:
-    """Return the description of each of the engine's volumes, by name."""
+    """Return Docker's description of each of its volumes, by name."""
     listing = engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
     return {volume["Name"]: volume for volume in listing["Volumes"] or ()}

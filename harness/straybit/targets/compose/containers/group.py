@@ -56,7 +56,7 @@ class ContainerGroup(ABC):
         return [summary for summary in services if not states or summary.state in states]
 
     def by_name(self) -> dict[str, ContainerSummary]:
-        """Return the application's containers by name: `web`, `web#2` and so on for `web`."""
+        """Return the application's containers by their names, such as `web` and `web#2`."""
         named: dict[str, ContainerSummary] = {}
         replicas: dict[str, int] = {}
         for summary in sorted(self.summaries(), key=_replica_order):
@@ -180,7 +180,7 @@ def _keeps_exiting(details: ContainerDetails) -> bool:
 
 
 def quote_end(heading: str, output: str) -> list[str]:
-    """Return the last lines of a program's output under a heading, without secrets; or none."""
+    """Return the last lines of a program's output under a heading, with secrets masked, if any."""
     lines = [line for line in remove_colours(output).splitlines() if line.strip()][-LOG_LINES:]
     quoted = [f"  {whole_words(gate.quote(line), 0, MAX_LINE_LENGTH)}" for line in lines]
     return [heading, *quoted] if quoted else []

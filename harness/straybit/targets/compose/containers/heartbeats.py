@@ -49,9 +49,10 @@ class HealthcheckRunner:
         return reason
 
     def needs_heartbeat(self) -> bool:
-        """Return whether a health check passes only once for each heartbeat of its service.
+        """Return whether a health check consumes a heartbeat, like a file that a worker touches.
 
-        Such a check always fails right after it has passed, and passes again later.
+        Such a check always fails right after it has passed, and passes again after the service's
+        next heartbeat.
         """
         for _ in range(CONFIRMATIONS):
             has_failed = any(self.run() for _ in range(REPEATS))
@@ -61,9 +62,10 @@ class HealthcheckRunner:
 
 
 class Heartbeats:
-    """Remembers which services have a health check that passes only once for each heartbeat.
+    """Remembers which services have a health check that uses up a sign of life when it passes.
 
-    That is tested when a service's check first passes.
+    It may delete a file that a worker touches, for example, and so passes only once for each such
+    heartbeat. That is tested when a service's check first passes.
     """
 
     def __init__(self) -> None:
@@ -73,8 +75,8 @@ class Heartbeats:
     def check(self, service: str, runner: HealthcheckRunner, *, was_healthy: bool) -> str:
         """Run a service's health check, and return why it fails, or an empty string.
 
-        A check that passes only once for each heartbeat of the service is given time for the next
-        one. `was_healthy` is Docker's own verdict.
+        Some checks use up a heartbeat, such as a file that the service touches. Those are given
+        time for the next one. `was_healthy` is Docker's own verdict.
         """
         # The engine's own run may just have used up a heartbeat.
         may_need_one = was_healthy and service not in self._has_run

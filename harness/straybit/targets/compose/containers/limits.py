@@ -115,7 +115,10 @@ class LimitWatch:
         self._other_limits: list[Callable[[], Iterable[str]]] = []
 
     def watch_also(self, find_reached: Callable[[], Iterable[str]]) -> None:
-        """Also watch other resource limits, given a function that describes those now reached."""
+        """Add a source of resource limits to watch, besides the containers' own `pids_limit`.
+
+        `find_reached` describes the limits that are reached at that moment.
+        """
         self._other_limits.append(find_reached)
 
     def reached(self, since: float) -> list[str]:
@@ -168,7 +171,7 @@ class LimitWatch:
         return [Limit("mem_limit", size, used)]
 
     def note(self, name: str, line: str) -> None:
-        """Record that straybit has just run into a resource limit of a container or a store."""
+        """Record that straybit's own activity has just hit a container's or a store's limit."""
         self._reached_at[name, line] = time.monotonic()
 
     def note_oom_kill(self, name: str, at: float) -> None:

@@ -105,7 +105,7 @@ class NextUp:
     unstarted: Sequence[str] = ()
 
     def without(self, services: Collection[str]) -> NextUp:
-        """Return what remains of an update once the given services have their new containers."""
+        """Return the changes left of an update after the given services have been updated."""
         changes = [change for change in self.changes if change.service not in services]
         return NextUp(changes=changes, gaps=self.gaps if changes else (), unstarted=self.unstarted)
 

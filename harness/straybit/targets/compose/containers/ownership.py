@@ -43,7 +43,7 @@ class CreatedVolumes:
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
-    """Lock an application against other runs of straybit, and return the cleanup process.
+    """Lock an application against other runs of straybit, and return the process that cleans up.
 
     That process holds the lock until it has undone this run's changes.
     """
@@ -138,7 +138,7 @@ def _cleanup_of(
 
 
 def skip_shutdown(application: Application, guardian: Guardian, created: CreatedVolumes) -> None:
-    """Make the final cleanup kill the containers at once, if their data is removed anyway."""
+    """Make the run's cleanup kill the containers at once, if it deletes their data anyway."""
     if created.removal is not None:
         down = application.compose("down", "--timeout", "0")
         guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])

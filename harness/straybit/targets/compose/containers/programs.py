@@ -53,7 +53,7 @@ def guess_store(container: ContainerDetails, lines: Sequence[str] = ()) -> Known
 
 
 def await_first_start(application: ContainerGroup, say: Callable[[str], None]) -> None:
-    """Wait until each known store has finished the set-up that its image does at first start.
+    """Wait until each known store has finished the set-up that its image runs at its first start.
 
     The temporary server of a set-up may pass a `healthcheck`, and has other logins. Also, attaching
     closes connections, which a job that forms a cluster may not survive. A store that never
@@ -80,7 +80,7 @@ def describe_restarted_stores(application: ContainerGroup) -> Iterator[str]:
 
 
 class _FirstStart:
-    """Finds the stores whose image is still running its set-up for the first start.
+    """Finds the stores whose container is still running its image's first-start set-up scripts.
 
     All times are on the Docker engine's clock.
     """

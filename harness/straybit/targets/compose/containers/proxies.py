@@ -1,4 +1,4 @@
-"""What experiments need of the proxies in an application, however they got there."""
+"""What tests need of the proxies in an application, however those were put in place."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class ApplicationProxies(Protocol):
 
     @property
     def aims_at_paths(self) -> bool:
-        """Whether the proxy can aim a flip at a message's field by its path, not only by bytes."""
+        """Whether the proxy can aim a flip at a named field of a message, not only at bytes."""
 
     def callers(self) -> Sequence[str]:
         """Return the services that call others, each after those that it calls."""
@@ -30,7 +30,7 @@ class ApplicationProxies(Protocol):
         """
 
     def check_outside(self) -> None:
-        """Raise EngineError if a service has called an external server that may not be damaged."""
+        """Raise EngineError if a service has called an outside server that faults must spare."""
 
     def close_gaps(self) -> Collection[str]:
         """Close the connections that were opened while a restarted service had no proxy.

@@ -95,7 +95,7 @@ class ReplacementWatch:
         self._started_ids[name] = id
 
     def _refuse_rival(self, name: str, id: str, t: float) -> None:
-        """Give up on a node whose new container has started while its old one still exists."""
+        """Mark a node as untestable, since its new container runs while the old one exists."""
         self._succession.waiting.pop(name, None)
         self._extra_ids.add(id)
         if t > self._found_at:  # the engine also sends the events of the second before

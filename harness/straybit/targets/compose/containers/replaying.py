@@ -61,9 +61,9 @@ class VisitorReplayer:
         return self._call("read", id, written).text
 
     def open_pages(self) -> list[int]:
-        """Request a recorded visit's web pages; return the index of each that new writes filled.
+        """Request a recorded visit's web pages; return the indexes of those that lost old text.
 
-        On such a page, straybit's writes have pushed the expected old text off a list.
+        Only pages count on which straybit's new writes have pushed the expected text off a list.
         """
         return self._call("open_pages").displaced
 

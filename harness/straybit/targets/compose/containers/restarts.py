@@ -42,7 +42,7 @@ class Restarts:
         self.close_gaps()
 
     def restart_services(self, services: Collection[str], reason: str) -> None:
-        """Restart the given services that may be restarted, and tell the user first."""
+        """Restart each given service if straybit is allowed to, and tell the user first."""
         self._restart_permitted(services, reason)
         self.close_gaps()
 
@@ -66,7 +66,10 @@ class Restarts:
                     LIVE.pause(max(0.0, calm_at - LIVE.now()))
 
     def restartable(self, services: Collection[str]) -> list[str]:
-        """Return the containers of the services that may be restarted, callers after callees."""
+        """Return the containers of each given service that straybit is allowed to restart.
+
+        A service comes after those that it calls.
+        """
         containers = self._containers
         callers = [service for service in self._proxies.callers() if service in services]
         others = sorted(set(services).difference(callers))

@@ -38,7 +38,7 @@ _GATE = "the gate"
 
 
 class NodeRoutes:
-    """Finds or opens a way from this process to any port of an application's containers.
+    """Finds or opens a TCP route from this process to any port of an application's containers.
 
     `image` returns an image with Python, for tunnels. `gate` is the id of a container in their
     networks, if Docker's host has no address there. Thread-safe.
@@ -100,7 +100,7 @@ class NodeRoutes:
         return self.current(name, port, from_inside=from_inside)
 
     def has_had_client(self, name: str) -> bool:
-        """Return whether any client has used a container's address that survives restarts."""
+        """Return whether any client has connected through a local port forwarded to a container."""
         return name in self._with_clients
 
     def hosts_of(self, name: str) -> set[str]:

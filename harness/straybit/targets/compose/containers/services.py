@@ -69,7 +69,10 @@ class ComposeServices(ComposeContainers):
         covers_replicas: bool = False,
     ) -> None:
         self.copy = application if isinstance(application, ApplicationCopy) else None
-        """The application if it is a copy, and otherwise None. Nothing in it needs a permission."""
+        """The application if it is a copy, and otherwise None.
+
+        straybit may stop or damage anything in a copy without the user's permission.
+        """
         super().__init__(
             application,
             route,
@@ -158,11 +161,11 @@ class ComposeServices(ComposeContainers):
         return details
 
     def login_source(self, name: str) -> LoginSource:
-        """Return where a store's login may be: a container's environment, command and files."""
+        """Return a container's environment, command and files, to search for a store's login."""
         return self.login_source_in(self.details[name])
 
     def login_source_in(self, details: ContainerDetails) -> LoginSource:
-        """Return where a store's login may be: a container's environment, command and files."""
+        """Return a container's environment, command and files, to search for a store's login."""
 
         @cache
         def read_text(path: str) -> str:
@@ -295,11 +298,11 @@ class ComposeServices(ComposeContainers):
         return self.run(name, UserCommand(key, command, timeout_s))
 
     def is_visitor(self, name: str) -> bool:
-        """Return whether a name under which the description lists a command means the visitor."""
+        """Return whether a service name in the description refers to the visitor's container."""
         return names_visitor(name) and self.visitor is not None
 
     def in_services(self, commands: Mapping[str, str]) -> dict[str, str]:
-        """Return those of the user's commands that run in services, and not in the visitor."""
+        """Return the user's commands that run in a service's container, and not in the visitor."""
         return {name: text for name, text in commands.items() if not self.is_visitor(name)}
 
     def run(self, name: str, command: UserCommand) -> str:

@@ -132,9 +132,9 @@ class ContainerShells:
         return self._has_shell.get(self._containers.id_of(name), True)
 
     def _close_free_shells(self, name: str) -> None:
-        """Close straybit's idle shells in a container, so that they do not fill its `pids_limit`.
+        """Close straybit's idle shells in a container, so that they do not use up its `pids_limit`.
 
-        They would otherwise do so for all later tests.
+        They would otherwise keep it at that limit for all later tests.
         """
         with self._lock:
             for (container, _), pool in self._pools.copy().items():
@@ -168,7 +168,10 @@ class ContainerShells:
         self._reaper.wait()
 
     def _container_check(self, name: str) -> Callable[[], None]:
-        """Return a function that raises EngineError once a container cannot finish a command."""
+        """Return a function that raises EngineError if a container can run no more commands.
+
+        It ends the wait for a command, as when the container has stopped.
+        """
         inspected_at = time.monotonic()
 
         def check() -> None:

@@ -32,7 +32,10 @@ class StopEffects:
 
 @dataclass(frozen=True)
 class StopRefusal:
-    """Why a container must keep running, as words that can follow "because", and what to do."""
+    """Why straybit refuses to stop a container, and advice for the user.
+
+    The `reason` is worded so that it can follow "because".
+    """
 
     reason: str
     advice: str
@@ -49,7 +52,7 @@ class StopRules:
     may_restart: Collection[str] = ()
 
     def with_guests(self, names: Iterable[str]) -> list[str]:
-        """Return the given containers, each followed by those that share its namespaces."""
+        """Return the given containers, each followed by those that share its Linux namespaces."""
         ordered: list[str] = []
         for name in names:
             group = [name, *self.with_guests(self.effects[name].guests)]

@@ -1,4 +1,4 @@
-"""The log lines of an application's containers that nobody has asked for yet."""
+"""The lines in the logs of an application's containers that have not been read yet."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from straybit.backends.containers.engine import EngineError
 
 
 class UnreadLogs:
-    """The unread lines of the containers' logs, each of which is handed out once. Thread-safe."""
+    """Collects new lines from the containers' logs, and returns each once. Thread-safe."""
 
     def __init__(self, containers: Containers) -> None:
         self._containers = containers

@@ -1,4 +1,4 @@
-"""The wires of other installed packages, which the proxy's image must have as well."""
+"""The protocol parsers of other installed packages, which the proxy's image must have as well."""
 
 from __future__ import annotations
 

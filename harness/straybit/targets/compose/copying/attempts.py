@@ -60,7 +60,7 @@ class CopyStarter:
         self._may_call = may_call
         self._has_tried_empty = False
         self.may_concede = True
-        """Whether a failed start may be retried with less.
+        """Whether a copy that failed to start may be retried with fewer services or less data.
 
         It is false once copies start side by side, since the load may then be why one fails.
         """
@@ -116,7 +116,10 @@ class CopyStarter:
     # -- one attempt -------------------------------------------------------------------------------
 
     def _try(self, project: CopyProject, description: Description) -> bool:
-        """Start a copy, and return whether it works. If not, choose what the next one omits."""
+        """Make one attempt to start a copy, and return whether it works.
+
+        If not, choose the services or data that the next attempt leaves out.
+        """
         with_pid_files = {one.service for one in self._pid_files} - self._original.stores.keys()
         settling = Settling(
             project, must_run=self._must_run(project), with_pid_files=with_pid_files
@@ -167,7 +170,7 @@ class CopyStarter:
         *,
         needed: Collection[str],
     ) -> Concessions | None:
-        """Choose what to leave out of the next copy, so that the failed containers may start.
+        """Choose what the next attempt at a copy leaves out, so that failed containers may start.
 
         That is as little as possible: pid files, services, or all data. Return None if nothing can
         help.

@@ -1,4 +1,4 @@
-"""Name the outside hosts that a sealed copy has called in vain. This module does no I/O."""
+"""Name the outside hosts that a sealed copy has tried to call. This module does no I/O."""
 
 from __future__ import annotations
 

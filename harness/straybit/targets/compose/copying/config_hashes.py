@@ -19,7 +19,7 @@ _VERSION = "com.docker.compose.version"
 
 
 class Match(Enum):
-    """Whether the settings of a service are those with which its container was created."""
+    """Whether a service's settings in the compose file still match its existing container."""
 
     SAME = auto()
     CHANGED = auto()

@@ -65,7 +65,7 @@ def _list_from_variables(model: Model) -> Iterator[tuple[str, str, str]]:
 
 
 def _list_places(model: Model, kind: str, name: str) -> Iterator[tuple[str, str]]:
-    """Yield each service that gets a secret or a config, with the path of its file."""
+    """Yield each service that uses a given compose secret or config, and that file's path in it."""
     for service, settings in model["services"].items():
         for grant in settings.get(kind) or ():
             if grant["source"] == name:

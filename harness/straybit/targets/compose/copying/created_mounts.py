@@ -88,7 +88,7 @@ def _by_point(service: Model) -> dict[str, Model]:
 
 
 def _is_met(entry: Model, mount: Mount | None, volumes: VolumeKeys) -> bool:
-    """Return whether a container has the mount that an entry of `volumes` asks for."""
+    """Return whether a container has the mount that an entry of its compose `volumes` asks for."""
     if _unescaped(entry["target"]) in socket_points({"volumes": [entry]}):
         return True
     if entry["type"] not in _ON_DISK:

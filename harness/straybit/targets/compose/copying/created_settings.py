@@ -42,7 +42,7 @@ def settings_as_created(service: Model, container: ContainerDetails, image: Conf
 
 
 def policy_as_created(service: Model, container: ContainerDetails) -> Model:
-    """Return a container's restart policy as a compose setting, if its service has another.
+    """Return a container's restart policy as a compose setting, if the compose file has another.
 
     They may differ after `docker update`.
     """
@@ -57,7 +57,7 @@ def policy_as_created(service: Model, container: ContainerDetails) -> Model:
 
 
 def list_changed_variables(old: Model, new: Model) -> list[str]:
-    """Return the names of the variables in which two versions of a service differ."""
+    """Return the environment variables, by name, in which two versions of a service differ."""
     before, after = old.get("environment") or {}, new.get("environment") or {}
     return sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
 

@@ -49,7 +49,7 @@ def _works(original: Original, name: str) -> bool:
 
 
 def _may_blame_copying(original: Original, name: str, log: str) -> bool:
-    """Return whether a copy's container may have failed from being copied, and not from its data.
+    """Return whether the act of copying, and not its data, may be why a copy's container failed.
 
     A copy has other IP addresses, and gets back the files that were deleted from an image.
     """

@@ -1,4 +1,4 @@
-"""Put the files of the seed into the volumes and the containers of a copy."""
+"""Fill the volumes and the containers of a copy from the snapshot of the original's files."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ class Filling:
     def list_late(
         self, volumes: Mapping[str, str], containers: Mapping[str, ContainerDetails]
     ) -> dict[str, SeededPart]:
-        """Return the files for each volume that is filled after the containers are created.
+        """Return the files for each volume that a copy fills after creating its containers.
 
         Filling a volume that late means that it is written only once on a private disk.
         """

@@ -29,7 +29,7 @@ class Load:
     omitted: Mapping[str, int] = field(default_factory=dict)
 
     def without(self, paths: Collection[str]) -> Load:
-        """Return the disk space that is needed once the files at `paths` are left out."""
+        """Return the disk space for copying a set of files, without those at `paths`."""
         sizes = {path: self.largest[path] for path in paths}
         return Load(
             size=self.size - sum(sizes.values()),
@@ -66,7 +66,7 @@ def omit_largest(loads: Mapping[str, Load], room: int) -> dict[str, Load]:
 
 
 def describe_omitted(service: str, point: str, sizes: Mapping[str, int]) -> Gap:
-    """Return the gap that names the files which a service lacks in the copy for want of space.
+    """Return the gap that reports the files left out of a service's copy for lack of disk space.
 
     Their paths are relative to the mount point `point`.
     """

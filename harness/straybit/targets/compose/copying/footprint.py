@@ -8,7 +8,7 @@ from straybit.chaos.faults.disk_outage import format_size
 
 DISK_RESERVE_BYTES = 10**9
 MEMORY_RESERVE_BYTES = 500 * 10**6
-"""The memory that the seed and all copies must leave to the original."""
+"""The memory that the snapshot of the files and all copies must leave to the original."""
 RANGE_RESERVE = 3
 """How many address ranges copies leave free, for the user and for the host's routes."""
 MEMORY_GROWTH = 2

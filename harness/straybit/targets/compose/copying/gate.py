@@ -166,7 +166,7 @@ class Gate:
         return []
 
     def is_listening(self, address: str, ports: Collection[int]) -> bool:
-        """Return whether a container accepts a connection on any of these ports."""
+        """Return whether a container accepts a TCP connection on any of the given ports."""
         return self._agent.ask(protocol.Knock(address, tuple(ports)), bool)
 
     def close(self) -> None:

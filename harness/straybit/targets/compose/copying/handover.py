@@ -1,4 +1,4 @@
-"""A seed as one process of a run passes it to the others."""
+"""A snapshot of an application's files, as one process of a run passes it to the others."""
 
 from __future__ import annotations
 

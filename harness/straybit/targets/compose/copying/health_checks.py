@@ -50,7 +50,7 @@ class Schedule:
 
     @property
     def patience_s(self) -> float:
-        """How many seconds the health checks may fail before a container counts as unhealthy."""
+        """How many seconds a container's health checks may fail before it counts as unhealthy."""
         return self.interval_s * self.retries
 
 
@@ -101,7 +101,7 @@ def with_calm_checks(old: Schedule) -> Schedule:
 
 
 def with_bounded_interval(old: Schedule) -> Schedule:
-    """Return the timing of a Docker health check with a capped interval, so that it starts early.
+    """Return the timing of a Docker health check with a capped interval, for an early first check.
 
     This is for an engine without `start_interval`.
     """
@@ -111,7 +111,7 @@ def with_bounded_interval(old: Schedule) -> Schedule:
 
 @dataclass(frozen=True, kw_only=True)
 class HealthChecks:
-    """Chooses how often Docker runs the health check of each service in a copy.
+    """Decides how often Docker runs the health check of each service in a copy.
 
     `may_slow_down` allows rarer checks. It is false if a service acts on their results, as a proxy
     does.
@@ -122,7 +122,7 @@ class HealthChecks:
     may_slow_down: bool
 
     def of_copy(self, name: str, image_config: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the keys to change in the `healthcheck` of a service; none if it has no check."""
+        """Return the keys of a service's `healthcheck` to change in a copy, if it has one."""
         schedule = read_schedule(self.services[name], image_config)
         if schedule is None:
             return {}

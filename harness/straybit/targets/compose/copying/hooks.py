@@ -6,5 +6,5 @@ from straybit.targets.compose.description.links import Model
 
 
 def with_hooks(service: Model) -> list[Model]:
-    """Return the settings of a service, and then those of each of its `pre_start` hooks."""
+    """Return a service's compose definition, followed by that of each of its `pre_start` hooks."""
     return [service, *(service.get("pre_start") or ())]

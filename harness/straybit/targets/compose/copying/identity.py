@@ -43,9 +43,9 @@ def generated_host_name(id: str) -> str:
 def give_identities(
     application: ContainerGroup, guardian: Guardian, identities: Mapping[str, Identity]
 ) -> None:
-    """Create containers again with the host names and IP addresses that their data expects.
+    """Recreate a copy's containers with the host names and IP addresses that their data expects.
 
-    Containers that refer to those are created again, too. None of them may have started.
+    Containers that refer to those containers are recreated, too. None of them may have started.
     """
     engine = application.engine
     ids = {name: summary.id for name, summary in application.by_name().items()}

@@ -16,7 +16,7 @@ from straybit.targets.compose.description.links import Model
 
 
 class Treatment(Enum):
-    """How straybit treats a key of the user's compose file when it writes that of a copy."""
+    """Whether a key of the user's compose file is kept, dropped or rewritten for a copy."""
 
     PASSES = auto()
     DROPPED = auto()

@@ -47,7 +47,7 @@ _RACES = (EngineError, tarfile.TarError, HTTPError)
 
 
 class _Version(NamedTuple):
-    """The size of a file in a tar archive, and the digest of its bytes or its link's target."""
+    """The size of a file in a tar archive, and the digest of its content or of its link target."""
 
     size: int
     digest: str
@@ -93,9 +93,10 @@ class LayerCopy:
         self.size = 0
 
     def __getstate__(self) -> dict[str, object]:
-        """Return the state to pickle, without the digests that detect changed files.
+        """Return the state with which the saved files of a container are pickled.
 
-        Other processes only write the saved files into copies.
+        It lacks the digests that detect changed files, since other processes only write the saved
+        files into copies.
         """
         return {**vars(self), "_versions": None}
 
@@ -118,7 +119,7 @@ class LayerCopy:
 
     @property
     def growing(self) -> list[str]:
-        """The container's files that have only been appended to while they were being copied."""
+        """The files of a container that were only appended to while straybit copied them."""
         return sorted(self._growing)
 
     def read_growing(self, name: str, is_strict: bool) -> Change | None:
@@ -141,9 +142,10 @@ class LayerCopy:
         return Change(f"/{name}")
 
     def read_all(self, is_strict: bool = True, *, listed: Layer | None = None) -> Change | None:
-        """Save a container's writable layer again, and return a change since last time, if any.
+        """Save a container's writable layer again; return a file changed since the last save.
 
-        For the first reading, its files may have been `listed` before. Raises NoRoomError.
+        Return None if none has changed. For the first reading, its files may have been `listed`
+        before. Raises NoRoomError.
         """
         try:
             self._write_archive(listed or self._list())
@@ -172,7 +174,10 @@ class LayerCopy:
         return is_strict or not self._disposables.includes(name, size=size, caches=self._caches)
 
     def _compare_archive(self) -> Iterator[tuple[str, _Version]]:
-        """Yield the size and digest of each saved file of a container; note those that grow."""
+        """Yield the size and digest of each file in the saved archive of a container.
+
+        Also record which files have only been appended to since the previous archive.
+        """
         for member, content in self._stored():
             before = (self._versions or {}).get(member.name)
             now, has_grown = _compare(member, content, before)
@@ -229,9 +234,9 @@ class LayerCopy:
                     raise
 
     def _read_old_folder(self, path: str) -> tarfile.TarInfo:
-        """Return the tar entry of a folder of a container's image, as it was first read.
+        """Return the tar entry of a container's folder that came from its image.
 
-        The entry has the folder's owner and mode.
+        The entry has the folder's owner and mode. It is read only once, and then cached.
         """
         if path not in self._old_folders:
             with closing(self._archives.read(path)) as members:

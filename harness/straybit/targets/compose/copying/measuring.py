@@ -29,7 +29,7 @@ class Usage(NamedTuple):
 
 
 def measure_usage(engine: Engine, ids: Iterable[str]) -> Usage:
-    """Return the memory and the processor time that these containers use together."""
+    """Return the memory and the processor time that the given containers use together."""
     memory, nanoseconds = 0, 0
     for id in ids:
         with suppress(EngineError):  # it has just exited, or the engine keeps no accounts

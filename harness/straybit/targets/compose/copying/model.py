@@ -282,10 +282,10 @@ class CopyModel:
 
 
 def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
-    """Make `pre_start` hooks mount volumes by their full names, and return their declarations.
+    """Make compose's `pre_start` hooks mount volumes by their full Docker names.
 
-    Compose forgets a volume that only a hook uses, and then takes its key for the name. That may be
-    a volume of the user.
+    Return the declarations of those volumes for a copy's compose file. Compose forgets a volume
+    that only a hook uses, and then takes its key for the name. That may be a volume of the user.
     """
     by_name = {}
     hooks = (hook for service in services.values() for hook in service.get("pre_start", ()))
@@ -319,7 +319,7 @@ def _own_networks(service: Model) -> list[str]:
 
 
 def fixed_addresses(services: Mapping[str, Model]) -> Iterator[str]:
-    """Yield each `ipv4_address` that these services have."""
+    """Yield each fixed `ipv4_address` in the given compose service definitions."""
     for service in services.values():
         places = (service.get("networks") or {}).values()
         yield from (one["ipv4_address"] for one in places if one and one.get("ipv4_address"))
@@ -347,9 +347,10 @@ def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
 
 
 def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[str, Any]:
-    """Return a compose service whose `depends_on` and `links` name only services in `names`.
+    """Remove from a service's `depends_on` and `links` all services that are not in `names`.
 
-    A one-off job that has finished in the original does not run again, as after a crash.
+    Return that compose definition. In a copy, a one-off job that has finished in the original then
+    does not run again, as after a crash.
     """
     dependencies = service.get("depends_on") or {}
     service["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}

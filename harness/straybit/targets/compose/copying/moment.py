@@ -75,9 +75,10 @@ def await_moment(
 
 
 def _find_moment(quick: Readings, is_strict: bool) -> dict[str, Change]:
-    """Repeat quick checks for changed files until none sees a change, for a consistent snapshot.
+    """Recheck the busiest files of a snapshot being taken, until one pass finds no change.
 
-    Return the changes that remain if that fails. The check that saw the latest change runs first.
+    They then all show the same moment. Return the changes that remain if that fails. The check that
+    saw the latest change runs first.
     """
     order = list(quick)
     changes: dict[str, Change] = {}

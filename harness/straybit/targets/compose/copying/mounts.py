@@ -74,7 +74,7 @@ class Part:
     uses: tuple[Use, ...]
     is_file: bool
     excluded: tuple[str, ...]
-    """The paths of the other parts inside this one."""
+    """The paths of the other copied folders and files inside this folder."""
 
     def __str__(self) -> str:
         first = self.uses[0]
@@ -193,7 +193,7 @@ class MountPlan:
         copied = list(filter(self._is_copied, storing))
         self.parts = {one: self._part_of(one, number, copied) for number, one in enumerate(copied)}
         self.with_settings: set[Source] = set()
-        """The parts that are known to have files, but no data of a store."""
+        """The copied mounts that are known to have files, but no data of a store."""
         self.special_uses = [use for use in uses if self._stores_nothing(use.source)]
         """The mounts of sockets and devices, which stay as they are."""
 
@@ -284,10 +284,11 @@ class MountPlan:
                 yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
 
     def _is_shown_in(self, part: Part, outer: Part) -> bool:
-        """Return whether a copied folder is also mounted inside the copy of its parent folder.
+        """Return whether a mounted subfolder also shows inside its mounted parent folder in a copy.
 
-        The compose project's folder is mounted for its code, so a store's data stays hidden there.
-        Some tests could not run if other services shared a store's disk.
+        Each of the two has a volume of its own there. A store's data stays hidden in the compose
+        project's folder, which is mounted for its code. Some tests could not run if other services
+        shared a store's disk.
         """
         is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
         is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)

@@ -214,7 +214,7 @@ class Original:
         return addresses
 
     def memory_bytes(self) -> int:
-        """Return the memory that the running containers hold, without the cache of files."""
+        """Return the memory that the original's running containers use, without the page cache."""
         return measure_usage(self._engine, (one.id for one in self.running.values())).memory
 
 

@@ -337,7 +337,7 @@ class CopyProject:
         self.application.originals = self._original.running if self.has_data else {}
 
     def own_volumes(self) -> CopyVolumes:
-        """Return the copy's volumes, which the faults of disks may use."""
+        """Return the copy's Docker volumes, which disk faults such as bit rot may damage."""
         folders = set()
         for part in self._seed.plan.parts.values():
             if not (part.is_file or any(use.key or use.container for use in part.uses)):
@@ -351,7 +351,7 @@ class CopyProject:
     # -- the end -----------------------------------------------------------------------------------
 
     def _note_anonymous_volumes(self) -> None:
-        """Add the copy's anonymous volumes to what is removed at the end.
+        """Add the copy's anonymous Docker volumes to those that the cleanup removes after the run.
 
         A container that is replaced leaves them behind.
         """
@@ -372,9 +372,9 @@ class CopyProject:
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
-        """Remove a copy's containers at once, unless it is to be kept, and stop its helpers.
+        """Remove a copy's containers at once, unless the copy is to be kept after the run.
 
-        The helpers are straybit's own containers beside the copy. After this, nothing has to stop
+        Also stop straybit's own helper containers beside the copy. After this, nothing has to stop
         the copy's containers gently.
         """
         closings = [self.gate.close, self.view.close]

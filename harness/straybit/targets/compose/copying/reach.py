@@ -32,10 +32,10 @@ def lacks_seal(description: Description) -> bool:
 def sealed(
     application: Application, description: Description, function: F | None
 ) -> tuple[Description, F | None]:
-    """Change a description so that its copy reaches no outside host, as tests of backups need.
+    """Return a description changed so that its copy reaches no outside host, for tests of backups.
 
-    Return it with `function`, which generates traffic. Traffic that would reach the user's own
-    containers is left out.
+    Also return the user's `function` that generates traffic. Traffic that would reach the user's
+    own containers is left out.
     """
     announce("A Disaster runs on a copy of the application, which reaches no outside host.")
     description = msgspec.structs.replace(description, may_call=())

@@ -131,7 +131,10 @@ class Revision:
 
 
 def _list_paths(model: Model) -> Iterator[tuple[dict[str, Any], str, bool]]:
-    """Yield the dict and key of each host path in a compose file, and whether it is only read."""
+    """Yield where each host path stands in a parsed compose file, and whether it is read-only.
+
+    Its place is given as a dict and a key, so that the path can be replaced.
+    """
     for service in model["services"].values():
         for mount in (mount for one in with_hooks(service) for mount in one.get("volumes") or ()):
             if mount["type"] == "bind":

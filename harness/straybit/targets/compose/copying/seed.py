@@ -71,13 +71,13 @@ class Seed:
         """The copy of each container's layer, by container."""
         self.layer_traces: dict[str, Traces] = {}
         self.missing: set[Source] = set()
-        """The sources that the engine does not have."""
+        """The mounted volumes and host paths that the engine does not have."""
         self.left_out: dict[str, str] = {}
         """The services that no copy can have, each with the reason."""
         self.why_empty = ""
-        """Why the seed lacks the application's data, if it does."""
+        """Why the snapshot lacks the application's data, if it does."""
         self.omitted_files: list[Gap] = []
-        """A gap for each part or layer that lacks its largest files."""
+        """A gap for each mount or writable layer that lacks its largest files."""
         self.removal: list[FolderRemoval | Removal] = []
         self._owner = owner
         self._description = description
@@ -102,9 +102,9 @@ class Seed:
         self._guardian.set_undo("seed", self.removal)
 
     def __getstate__(self) -> dict[str, object]:
-        """Return only the public attributes for pickling.
+        """Return the state with which a snapshot of an application's files is pickled.
 
-        Another process needs no more to fill copies from this snapshot of files.
+        It has only the public attributes, since another process needs no more to fill copies.
         """
         return {name: value for name, value in vars(self).items() if not name.startswith("_")}
 
@@ -121,15 +121,16 @@ class Seed:
         )
 
     def moved_points(self, service: str) -> Mapping[str, str]:
-        """Return the real path of each mount point of a service that a copy must mount elsewhere.
+        """Map a service's mount points that lead through a symbolic link to their real paths.
 
-        Those are the mount points that must not lead through a symbolic link.
+        A copy must use the real paths, since some Docker engines otherwise refuse to copy files
+        into the container.
         """
         return self.layers[service].moved_points if service in self.layers else {}
 
     @cached_property
     def hidden_files(self) -> list[str]:
-        """A warning for each container folder whose files a newly added mount would hide."""
+        """A warning for each folder of a container whose files a newly added mount would hide."""
         sentences = []
         for name, layer in self.layers.items():
             service = service_of(name)

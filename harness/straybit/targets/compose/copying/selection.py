@@ -1,4 +1,4 @@
-"""Which of an application's files the seed takes: all of them, or as many as the disks can hold."""
+"""Which of an application's files the snapshot takes: all, or as many as the disks can hold."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class SeededPart:
 
 @dataclass(frozen=True, kw_only=True)
 class Selection:
-    """The files of the original that are copied, and those that are left out for lack of space.
+    """Those of the original's files that are copied, and those that are left out for lack of space.
 
     `layers` has the writable layer of each container, which has been read once.
     """
@@ -70,7 +70,7 @@ class Selection:
 
 @dataclass(frozen=True, kw_only=True)
 class Selector:
-    """Chooses which files of an application to copy, if Docker's disk can spare `room` bytes.
+    """Chooses which of the original's files a copy gets, given `room` bytes on Docker's disk.
 
     The writable layers of the `containers` are kept in `folder`, which may be on another disk.
     """
@@ -85,8 +85,9 @@ class Selector:
     room: int
 
     def select(self, parts: Mapping[str, Part]) -> Selection:
-        """Choose the files to copy: all if they fit, or else all but the largest, or else no data.
+        """Choose which of the original's files a copy gets, given the free disk space.
 
+        That is all files if they fit, or else all but the largest, or else only code and settings.
         Raises TargetError.
         """
         seeded, loads = [], {}
@@ -151,7 +152,10 @@ class Selector:
         return Selection(parts=smaller, layers=self._read_layers(loads), omitted_files=gaps)
 
     def _without_data(self, parts: list[SeededPart], loads: Mapping[str, Load]) -> Selection:
-        """Choose only the folders with code or settings for copying, as many as fit on the disk."""
+        """Choose which mounted folders to copy if the application's data is too large.
+
+        Those are the folders with code or settings, as many as fit on the disk.
+        """
         limit = f"the {format_size(self.room)} that the engine's disk can spare"
         why_empty = f"with the files in its containers, it needs more than {limit}"
         if count_bytes(loads.values()) > self.room:
@@ -166,9 +170,10 @@ class Selector:
         return Selection(parts=kept, why_empty=why_empty)
 
     def _read_layers(self, loads: Mapping[str, Load]) -> dict[str, LayerCopy]:
-        """Save the containers' writable layers in the disk space that the copied mounts leave.
+        """Save the writable layers of the original's containers, for filling copies.
 
-        Raises NoRoomError.
+        They must fit in the disk space that the copied volumes and folders leave. Raises
+        NoRoomError.
         """
         of_parts = (load for name, load in loads.items() if name not in self.containers)
         room = self.room - count_bytes(of_parts)

@@ -60,7 +60,7 @@ class Belongings:
             yield "it has privileges on the host"
 
     def _leads_to_engine(self, mount: Mapping[str, Any]) -> bool:
-        """Return whether a mount has the engine's socket.
+        """Return whether a container's mount gives access to the Docker engine's socket.
 
         A socket also takes requests in a read-only mount, and in a mount of its folder.
         """

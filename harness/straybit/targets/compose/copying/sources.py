@@ -1,4 +1,4 @@
-"""The container that reads the original's volumes and folders, and fills the seed."""
+"""The container that reads the original's volumes and folders, and fills their snapshot."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def open_sources(
 
 
 def _missing_in(error: EngineError, sources: Collection[Source]) -> Source:
-    """Return the host path that a Docker error reports as missing, or else raise the error.
+    """Return the host path that a Docker error says is missing; raise any other error again.
 
     Only the engine knows which paths its host has.
     """

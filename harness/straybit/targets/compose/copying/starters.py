@@ -1,4 +1,4 @@
-"""Take the seed of an application, and keep it for as long as a run needs copies."""
+"""Take the snapshot of an application's files, and keep it for as long as a run needs copies."""
 
 from __future__ import annotations
 
@@ -79,10 +79,10 @@ class CopyStarters:
         return self._starters[key]
 
     def share(self, copy: ApplicationCopy, description: Description, *, private_bytes: int) -> None:
-        """Share the file snapshot behind a working copy with the other pytest processes.
+        """Let the other pytest processes fill their copies from this process's file snapshot.
 
-        This does nothing if one has been shared already. `private_bytes` is the size of the copy's
-        private disks. Raises EngineError.
+        `copy` is a working copy that was filled from it. This does nothing if a snapshot has been
+        shared already. `private_bytes` is the size of the copy's private disks. Raises EngineError.
         """
         if self._keeper is None or self._keeper.find_seed():
             return
@@ -113,7 +113,10 @@ def _key_of(application: Application) -> str:
 
 
 def _pack(starter: CopyStarter) -> bytes:
-    """Pickle the object that starts copies, without this process's Docker client and callback."""
+    """Pickle the object that starts copies, for sending it to other pytest processes.
+
+    This process's Docker client and callback are left out.
+    """
 
     class Packer(pickle.Pickler):
         def persistent_id(self, value: object) -> str | None:

@@ -218,7 +218,8 @@ def _rename_image(model: Model, built: str, image: str) -> None:
 def _merge(fallback: Model, chosen: Model) -> dict[str, Any]:
     """Return the compose configuration `chosen`, plus the services and volumes only in `fallback`.
 
-    Such a service is not started, or else keeps running as an orphan.
+    The two are an application's versions before and after an update. A service that `chosen` lacks
+    is not started, or else keeps running as an orphan.
     """
     sections = {key: {**(fallback.get(key) or {}), **(chosen.get(key) or {})} for key in _SECTIONS}
     return deepcopy({**chosen, **sections})

@@ -58,7 +58,7 @@ def _judge_value(setting: keys.Setting) -> Iterator[str]:
 
 
 def _is_other_than_gpu(device: str) -> bool:
-    """Return whether an entry of `device_ids` may name a device that is no GPU.
+    """Return whether an entry of a compose service's `device_ids` may name a device that is no GPU.
 
     A name of the Container Device Interface, `VENDOR/CLASS=NAME`, can stand for any device.
     """
@@ -67,18 +67,21 @@ def _is_other_than_gpu(device: str) -> bool:
 
 
 def dangerous_capabilities(added: Iterable[str]) -> list[str]:
-    """Return the capabilities among `added` that may lead out of a container."""
+    """Return those of a container's added Linux capabilities that may let it escape to its host."""
     return sorted({one.upper().removeprefix("CAP_") for one in added} - _CAPABILITIES)
 
 
 def has_driver(kind: str, content: Model) -> bool:
-    """Return whether a plugin of the engine provides one of the `configs` or `secrets`."""
+    """Return whether a Docker plugin provides a compose file's config or secret."""
     settings = keys.list_settings(content, keys.CONTENTS[kind])
     return any(one.value and one.treatment is keys.WAY_OUT for one in settings)
 
 
 def find_users_of_drivers(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield each service that gets a config or a secret from a plugin, and a phrase on that."""
+    """Yield each service that gets a compose config or secret from a Docker plugin.
+
+    Each comes with a phrase that says so, as the reason to leave it out of a copy.
+    """
     for name, service in model["services"].items():
         for container, kind in product(with_hooks(service), keys.CONTENTS):
             for grant in container.get(kind) or ():
@@ -101,7 +104,7 @@ def lenders_of(service: Model) -> list[str]:
 
 
 def with_borrowers(reasons: Mapping[str, str], services: Model) -> dict[str, str]:
-    """Extend the services that a copy leaves out with those that share their containers.
+    """Add to the services left out of a copy those that share their namespaces or volumes.
 
     Both `reasons` and the result have the reason for each service.
     """

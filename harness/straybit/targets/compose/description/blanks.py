@@ -63,9 +63,9 @@ def without_services(description: Description, services: Collection[str]) -> Des
 
 
 def is_worth_starting(rest: Description) -> bool:
-    """Return whether tests could still detect harm with what is left of a description.
+    """Return whether tests could still detect harm if the services with blanks are left out.
 
-    `rest` lacks the services that are not tested because they still have blanks.
+    `rest` is the description without those services.
     """
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
     can_see = rest.has_store or bool(rest.state or rest.callers)

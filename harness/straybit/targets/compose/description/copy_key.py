@@ -15,7 +15,7 @@ _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\b(write|visits)["']?\s*:""")
 
 
 def asks_for_copy(file: Path) -> bool:
-    """Return whether a description file certainly asks for a copy, without running compose.
+    """Return whether a description file certainly has tests run on a copy, by its text alone.
 
     A value that depends on a variable is not certain, since only compose resolves those.
     """

@@ -171,9 +171,9 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def visit_files(self) -> list[tuple[str, str]]:
-        """The file of each recorded browser visit, with the node name that stands for it.
+        """The node name and the file of each recorded visit that the description lists.
 
-        An example of such a name is `visitor/upload`.
+        The workload uses each visit like a node, under a name such as `visitor/upload`.
         """
         names = [self.visits] if isinstance(self.visits, str) else self.visits
         return [(name_visit(name, is_alone=VISITOR not in self.write), name) for name in names]
@@ -185,7 +185,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def replica_sets(self) -> list[Collection[str]]:
-        """The sets of services that count as replicas, since one driver or command reads them."""
+        """The sets of services that should hold the same data: one driver or command reads them."""
         sets: list[Collection[str]] = [store.nodes for store in self.stores.values()]
         for commands in (self.read, self.get, self.state):
             for command in set(commands.values()):
@@ -206,7 +206,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def describes_cluster(self) -> bool:
-        """Whether the description is about nodes that talk to each other by themselves."""
+        """Whether the described nodes talk to each other by themselves, as replicas do."""
         has_nodes = self.healthy or self.groups or self.stores
         return bool(has_nodes or self.checks or isinstance(self.traffic, dict))
 

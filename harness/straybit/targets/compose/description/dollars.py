@@ -47,7 +47,7 @@ _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 
 @dataclass(frozen=True)
 class Variables:
-    """Which environment variables compose is known to have a value for, and which are not set."""
+    """The environment variables that are known to have a value in compose, and the unset ones."""
 
     with_values: Collection[str] = ()
     unset: Collection[str] = ()
@@ -101,7 +101,9 @@ def _name_command(key: str, owner: str) -> str:
 
 
 def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> list[SingleDollar]:
-    """Find where a description's commands have `$NAME`, which compose replaces, for `$$NAME`.
+    """Find commands in a description that have `$NAME` where they need `$$NAME`.
+
+    Compose would replace that variable before straybit can.
 
     `source` is the compose configuration before variables are replaced. The variables in
     `with_values` count as the user's own, unless the command lacks one of straybit's.

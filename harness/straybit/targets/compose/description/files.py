@@ -78,7 +78,7 @@ def locate_described(description: Path, value: object) -> list[Path]:
 
 
 def without_override(files: Sequence[Path]) -> list[Path]:
-    """Return the compose files without the override that compose adds to the first by default."""
+    """Return the given compose files without a default override, like `compose.override.yaml`."""
     overrides = _possible_overrides(files[0])
     return [file for file in files if file not in overrides]
 
@@ -91,10 +91,10 @@ def default_env_files(main: Path | None) -> list[list[Path]]:
 
 
 def implied_env_files(main: Path | None) -> list[Path]:
-    """Return the env files that compose needs when `main` is named by `--file`, not COMPOSE_FILE.
+    """Return the `.env` files to pass to compose, so that `--file` acts like COMPOSE_FILE.
 
-    With COMPOSE_FILE, compose also reads `.env` in the current folder. It does not if `--file`
-    names a file in another folder.
+    `main` is the first compose file. With COMPOSE_FILE, compose also reads `.env` in the current
+    folder. It does not if `--file` names a file in another folder.
     """
     here = Path.cwd() / ".env"
     is_default = main in named_files([])[:1] and not os.environ.get("COMPOSE_ENV_FILES")
@@ -115,7 +115,7 @@ def _possible_overrides(main: Path) -> list[Path]:
 
 
 def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
-    """Describe each place in the compose files where compose ignores an `x-` key like `key`.
+    """Describe each place in the compose files where compose ignores a key such as `x-straybit`.
 
     It does so in included files, and where the key is indented under another one.
     """

@@ -75,5 +75,5 @@ def engine_lacks(source: Path, image: str) -> bool:
 
 
 def describe_move(service: str, folder: str) -> str:
-    """Return a sentence on how to move the files of a container's folder into a new mount."""
+    """Return a sentence that refers the user to the steps for moving a folder into a new mount."""
     return f'The steps under "Before the next `up`" move {folder} of {service} into it'

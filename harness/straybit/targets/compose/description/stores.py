@@ -70,7 +70,10 @@ def _kind_of(given: Mapping[str, object], path: Sequence[str]) -> str:
 def implied_groups(
     stores: Mapping[str, StoreSettings], groups: _Groups, services: Collection[str]
 ) -> dict[str, tuple[str, ...]]:
-    """Return a group of services for each described store whose name is no group or service yet."""
+    """Return the `groups` that a description's `stores` imply: each store's name and services.
+
+    A store whose name is already that of a group or a service implies none.
+    """
     return {
         name: _services_in(settings.nodes, groups)
         for name, settings in stores.items()
@@ -113,9 +116,9 @@ def find_mistakes(
 def _find_problems(
     name: str, store: StoreSettings, groups: _Groups, services: Collection[str]
 ) -> Iterator[str]:
-    """Yield each mistake in a described store's settings, as a sentence without its subject.
+    """Yield an error message for each mistake in the settings of one store in a description.
 
-    The calling code puts the store's key in front, such as `stores.db`.
+    Each message lacks its beginning, which is the store's key, such as `stores.db`.
     """
     if name == "S3":
         yield " has the name of the store behind `s3`. Rename it."

@@ -54,7 +54,7 @@ class _MistakeError(Exception):
 
 @dataclass(frozen=True)
 class VisitFile:
-    """A recorded browser visit as read from its YAML file, with the line of each key and item."""
+    """A recorded visit as read from its YAML file, with the line of each key and item."""
 
     path: Path
     visit: Visit = field(repr=False)
@@ -90,7 +90,7 @@ class VisitFile:
 
 
 def variables_of(visit: Visit) -> set[str]:
-    """Return the names of the user's environment variables that a recorded browser visit needs."""
+    """Return the names of the user's environment variables that a recorded visit needs."""
     return {one.variable for _, one in _all_placeholders(visit) if one.variable}
 
 
@@ -98,7 +98,7 @@ def variables_of(visit: Visit) -> set[str]:
 
 
 def dump_visit(visit: Visit) -> str:
-    """Serialize a recorded browser visit as the YAML text of its file."""
+    """Serialize a recorded visit as the YAML text of its file."""
     document = {"format": FORMAT, **json.loads(msgspec.json.encode(visit))}
     for request in (one for section in SECTIONS for one in document.get(section, ())):
         if "expect" in request:
@@ -123,7 +123,7 @@ def _on_one_line(values: Mapping[str, object]) -> CommentedMap:
 
 
 def load_visit(path: Path) -> VisitFile:
-    """Read and validate the YAML file of a recorded browser visit. Raises TargetError."""
+    """Read and validate the YAML file of a recorded visit. Raises TargetError."""
     try:
         text = decode_yaml(path.read_bytes())
     except OSError as error:
@@ -134,7 +134,7 @@ def load_visit(path: Path) -> VisitFile:
 
 
 def parse_visit(text: str, path: Path) -> VisitFile:
-    """Parse and validate the YAML text of a recorded browser visit. Raises TargetError.
+    """Parse and validate the YAML text of a recorded visit. Raises TargetError.
 
     `path` is the file that error messages name.
     """
@@ -238,7 +238,7 @@ def _taken_by(requests: Sequence[Request]) -> set[str]:
 
 
 def _known_at(visit: Visit, path: _Path) -> set[str]:
-    """Return the names that placeholders may use in a given request of a recorded browser visit."""
+    """Return the placeholders, such as `ID`, that a given request of a recorded visit may use."""
     of_login = _taken_by(visit.login)
     of_write = {ID, NAME, *visit.invent} | of_login
     match path:

@@ -52,7 +52,7 @@ def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> S
 
 
 def _is_candidate(tried: TriedStore, seen: SeenApplication, services: ComposeServices) -> bool:
-    """Return whether a store may be a cache: one node, and no volume for its data.
+    """Return whether a store may be only a cache, since it has one node and no volume for its data.
 
     A store that the user has described stays as it is.
     """

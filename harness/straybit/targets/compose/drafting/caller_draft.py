@@ -127,7 +127,7 @@ class CallerDraft:
         yield from (f"its requests to {self._stores[node]}" for node in caller.requests)
 
     def describe_unchecked(self) -> Iterator[str]:
-        """Yield lines on which services are not tested with their stores, and how to fix that."""
+        """Yield advice for each service whose use of a store the drafted tests cannot check."""
         callers = self._seen.callers.items()
         for site in (site for _, caller in callers for site in caller.unreached_sites):
             yield (

@@ -45,7 +45,7 @@ class CallerTryout:
         self._choice = PageChoice(neighbours, self._use)
 
     def run(self, *, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """Return for each service how tests can tell that it works, as found by trying.
+        """Try probes on each service, and return how drafted tests can tell that it works.
 
         If attaching has cut a service off from its store, that service is restarted, and all are
         tried again. The `silent` ones are known to send no requests by themselves.

@@ -45,7 +45,7 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def folder(self) -> str:
-        """The container path at which a volume would keep a given folder or file of data."""
+        """The path in a container at which to mount a volume, to keep a folder or file of data."""
         return dirname(self.path) if self.kind == "sqlite" else self.point or self.path
 
     def __str__(self) -> str:

@@ -142,9 +142,9 @@ class _FolderSurvey:
             )
 
     def _explain_disposable(self, name: str, census: Census) -> tuple[dict[str, str], set[str]]:
-        """Return why each file of a container may be lost without harm, or "" if it is data.
+        """Return for each file of a container why it may be lost without harm, or "" if it is data.
 
-        Also return the folders that are known to be missing from the container's image.
+        Also return the container's folders that are known not to come from its image.
         """
         new_folders: set[str] = set()
         conventions = Conventions(census.files)

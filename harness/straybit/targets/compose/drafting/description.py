@@ -80,7 +80,7 @@ _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
 
 @dataclass(frozen=True)
 class _Entry:
-    """One service's command in a drafted description, with a `note` to write beside it."""
+    """One service's shell command in a drafted description, with a `note` to write as a comment."""
 
     command: TriedCommand
     note: str = ""
@@ -162,7 +162,7 @@ class DescriptionDraft:
                 self._add_group(f"{name}-{role.name}", members)
 
     def _add_store(self, cluster: SeenCluster) -> None:
-        """Add a cluster to the `stores` of the drafted description, if a driver was tried on it.
+        """Add a store to the drafted description, if `init` has tried a driver on it.
 
         The store is named after its only service, or after a group that has no other services.
         """
@@ -216,7 +216,7 @@ class DescriptionDraft:
     # -- what the tests can rely on ----------------------------------------------------------------
 
     def services_with(self, key: str) -> set[str]:
-        """Return the services that can do an operation such as `read`, by a driver or a command.
+        """Return the services for which a driver or a command does an operation such as `read`.
 
         A command that is still a blank does not count.
         """
@@ -230,7 +230,7 @@ class DescriptionDraft:
         return services | {service for service in entries if not entries[service].command.error}
 
     def group_of(self, services: Iterable[str]) -> str | None:
-        """Return the description's smallest group that has all the given services, or None."""
+        """Return the smallest of the description's `groups` with all given services, or None."""
         wanted = set(services)
         names = [name for name, members in self.groups.items() if wanted.issubset(members)]
         return min(names, key=lambda name: len(self.groups[name]), default=None)
@@ -260,7 +260,7 @@ class DescriptionDraft:
         return bool(seen.calls) and not has_probes and "traffic" not in self._taken
 
     def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
-        """Merge the drafted commands of a group's services into one entry, if all are equal."""
+        """Merge the drafted commands of services into one entry for their group, if all agree."""
         left = dict(entries)
         named = {}
         for name, members in sorted(self.groups.items(), key=lambda group: -len(group[1])):
@@ -316,7 +316,7 @@ class DescriptionDraft:
             yield from (f"  {scalar(service)}: {{}}" for service in needed)
 
     def _group_lines(self) -> Iterator[str]:
-        """Yield the YAML lines of the drafted `groups`, without those that a store implies."""
+        """Yield the YAML of a drafted description's `groups`, except those implied by `stores`."""
         implied = {name: store.settings.nodes for name, store in self._stores.items()}
         groups = {name: nodes for name, nodes in self.groups.items() if implied.get(name) != nodes}
         if groups:
@@ -440,7 +440,10 @@ def _blank_login(store: TriedStore) -> dict[str, str]:
 
 
 def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield the YAML lines of a drafted section of commands, with a blank for each that failed."""
+    """Yield the YAML lines of a section of shell commands for a drafted description.
+
+    A command that failed when it was tried is replaced by a blank.
+    """
     yield f"{key}:"
     for name, entry in entries.items():
         if entry.command.error:
@@ -452,7 +455,7 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield an optional section of commands as a YAML comment, for the user to fill in."""
+    """Yield a commented-out section of a drafted description, for optional user commands."""
     yield from comment(f"Optional, and left out: {_UNKNOWN.command.error}")
     yield f"# {key}:"
     for name in entries:

@@ -32,7 +32,7 @@ class DiskSurvey:
         self._say = say
 
     def add_to(self, seen: SeenApplication) -> SeenApplication:
-        """Add to the findings of `init` which nodes' disks can get faults, and which are caches."""
+        """Add to `init`'s findings which nodes disk faults can hit, and which stores are caches."""
         data = self._disks.find_data()
         reasons = {
             service: data.describe_unreachable(self._services.replicas_of(service))

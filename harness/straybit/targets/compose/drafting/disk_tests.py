@@ -62,7 +62,7 @@ class DiskTests(Family):
                 self._add_power_loss(cluster)
 
     def _is_application(self, cluster: SeenCluster) -> bool:
-        """Return whether a set of services has only callers, whose disks hold no workload data."""
+        """Return whether the given services are all callers, with no workload data on disk."""
         seen = self._seen
         has_data = not set(seen.holders).isdisjoint(seen.nodes_of(cluster.services))
         return set(cluster.services) <= set(seen.checked_callers) and not has_data

@@ -70,7 +70,7 @@ class SuiteDraft:
             self._messages.add_write(cluster)
 
     def _add_for_others(self) -> None:
-        """Draft the tests for the services that belong to no known store and no set of peers."""
+        """Draft the tests for services that are neither in a known store nor peers of others."""
         seen = self._seen
         in_clusters = {service for cluster in seen.clusters for service in cluster.services}
         if readers := sorted(self._description.services_with("read") - in_clusters):
@@ -98,7 +98,7 @@ class SuiteDraft:
 
     @property
     def recovery_budget_s(self) -> int:
-        """The recovery budget that covers the slowest store, and a start of the application."""
+        """The recovery budget to draft: enough for the slowest store, and for a whole start."""
         clusters = self._seen.clusters
         budgets = [cluster.store.recovery_budget_s for cluster in clusters if cluster.store]
         failovers = filter(None, map(self._seen.failover_of, clusters))
@@ -108,7 +108,7 @@ class SuiteDraft:
 
     @property
     def gaps(self) -> list[str]:
-        """A sentence on each test that the draft omits, but that the user could make possible.
+        """A sentence on each test that `init` did not draft, but that the user could make possible.
 
         That would take a change of the description or of the application.
         """

@@ -143,7 +143,7 @@ class DriverTryout:
         self._cleanup.close()
 
     def _start_timeout_s(self, names: Collection[str]) -> float:
-        """Return how long these services may take to start.
+        """Return how many seconds the given services may take to start.
 
         A store may take as long for its first start as for a recovery.
         """
@@ -179,7 +179,7 @@ class DriverTryout:
                 yield name, parse_store(name, {**values, "tls": tls, **login})
 
     def _ports_of(self, nodes: Sequence[str], store: KnownStore) -> Iterator[object]:
-        """Yield the ports at which to try a store's driver: one for all nodes, or one for each."""
+        """Yield the ports to try for a store's driver: one for all nodes, or one per node."""
         listeners = {}
         for node in nodes:
             container = self._services.replicas_of(node)[0]
@@ -287,9 +287,9 @@ class DriverTryout:
 
 
 def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
-    """Drop the failed logins at ports whose server the store's driver does not support.
+    """Filter a driver's attempts to log in to a store, dropping those at an unsupported server.
 
-    No other login would help at such a port. The results that report the lack of support stay.
+    No other login would help at such a port. The attempts that report the lack of support stay.
     """
 
     def listener(tried: TriedStore) -> object:

@@ -9,10 +9,10 @@ _LISTENER = re.compile(r"([\w-]+)\\?://[^,\s]*:(\d+)")  # Java may escape the co
 
 
 def ports_to_try(settings: Mapping[str, Sequence[str]]) -> list[dict[str, int]]:
-    """Return the port of each service for each named listener that all nodes of a store have.
+    """Return candidate ports for a store such as Kafka, whose nodes have several named listeners.
 
-    `settings` has each service's lists of `NAME://HOST:PORT`, as Kafka writes them. The last list
-    counts.
+    For each listener that all nodes have, the result has the port of each service. `settings` has
+    each service's lists of `NAME://HOST:PORT`, as Kafka writes them. The last list counts.
     """
     ports = {name: dict(_LISTENER.findall("".join(lists[-1:]))) for name, lists in settings.items()}
     first, *others = ports.values()

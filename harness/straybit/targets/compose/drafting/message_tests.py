@@ -1,4 +1,4 @@
-"""Draft the tests that change a message. This module does no I/O."""
+"""Draft the tests that flip a bit in a message. This module does no I/O."""
 
 from __future__ import annotations
 

@@ -66,7 +66,7 @@ class Neighbours:
         return {link.callee for link in links if link.caller == service}.union(needed)
 
     def links(self) -> set[ComposeLink]:
-        """Return the links between services that were used, or that a setting names."""
+        """Return the links between services that were used, or that their settings suggest."""
         links = self._guesses | self._attachment.used | self._attachment.bypassed
         return {link for link in links if link.caller != TEST}
 
@@ -77,7 +77,7 @@ class Neighbours:
         return sorted(next(own, ()))[:MAX_PORTS]
 
     def lasting_ports(self, service: str) -> tuple[int, ...]:
-        """Return the ports on which a service will also listen after a restart."""
+        """Return a service's listening ports that survive a restart, unlike random ones."""
         declared = ports_of(self.services.application.model["services"][service])
         listening = self.ports_of(service)
         return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)

@@ -1,4 +1,4 @@
-"""Draft the tests in which nodes are away. This module does no I/O."""
+"""Draft the tests in which nodes are down or cut off. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ class OutageTests(Family):
         return f"trial.watch({KILL_S})"
 
     def _kinds_of(self, cluster: SeenCluster) -> frozenset[Kind]:
-        """Return the kinds of operation that a cluster's driver can send."""
+        """Return the kinds of operation, such as reads, that a store's driver can send."""
         kind = cluster.store.kind if cluster.store else ""
         return driver_for(kind).kinds if kind else frozenset()
 
@@ -125,9 +125,9 @@ class OutageTests(Family):
         return f'Isolate(node, within="{group}")' if group else "Isolate(node)"
 
     def _add_coordinators(self, cluster: SeenCluster, failover: FailoverMode) -> None:
-        """Draft a test of the outage of each service in which a store elects its leader.
+        """Draft a test that takes down the service by which a store elects its leader, like etcd.
 
-        Such a coordinator, like etcd, gets only one test even if several stores share it.
+        Each such coordinator gets only one test, even if several stores share it.
         """
         for coordinator in self._seen.coordinators_of(cluster):
             if self._outline.name_of(coordinator) in dict(
@@ -177,7 +177,7 @@ class OutageTests(Family):
         return templates.LINEARIZABLE.format(store=cluster.store.name)
 
     def add_full_copy(self, cluster: SeenCluster) -> None:
-        """Draft a test in which a node is away until it must copy all data from the others."""
+        """Draft a test that keeps a node down until it must resync all data from its peers."""
         group = self._description.group_of(cluster.services)
         if reason := _why_no_full_copy(self._seen, cluster):
             self._outline.omit("a full copy", cluster, reason)
@@ -200,7 +200,7 @@ class OutageTests(Family):
         )
 
     def _is_restart_covered(self, cluster: SeenCluster) -> bool:
-        """Return whether the drafted tests of a reboot and a kill make one of a restart needless.
+        """Return whether a test of a rolling restart adds nothing to those of a reboot and a kill.
 
         A broker that shuts down cleanly tells its clients so, and some of them then never
         reconnect. Only a restart shows that, because a reboot also starts those clients anew.
@@ -210,9 +210,10 @@ class OutageTests(Family):
         return self._outline.is_tested_as_a_whole and is_alone and not has_broker_clients
 
     def add_down_and_up(self, cluster: SeenCluster) -> None:
-        """Draft the test of `docker compose down` and `up` for a cluster and all that it calls.
+        """Draft the test of `docker compose down` and `up` for some services and all they call.
 
-        Those are included because a store also needs the data of a coordinator such as etcd.
+        The called services are included because a store also needs the data of a coordinator such
+        as etcd.
         """
         seen = self._seen
         if self._outline.is_tested_as_a_whole:

@@ -16,7 +16,7 @@ NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_d
 
 
 class SuiteOutline:
-    """The tests that a draft has so far, and the reasons for those that it omits.
+    """Collects the tests that `init` has drafted so far, and the reasons for those that it omits.
 
     `uses` has, for each template of a test, what each such test is about and the values to fill in.
     """
@@ -32,7 +32,7 @@ class SuiteOutline:
         """The omissions that no change of the description could turn into a test."""
 
     def add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
-        """Add a test to the draft, from a template of its source and the values to fill in.
+        """Add a test to the drafted suite, from a template of its source and the values to fill in.
 
         If a template is used several times, the cluster and `part` tell the tests' names apart.
         """
@@ -40,20 +40,20 @@ class SuiteOutline:
         self.uses[template].append((subject, values))
 
     def omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
-        """Note for the user why the draft has no test of some fault for a cluster."""
+        """Record for the user why `init` drafts no test of some fault for a group of services."""
         self.omissions.append(f"No test of {fault} for {self.name_of(cluster)}: {reason}.")
 
     def rule_out(self, sentence: str) -> None:
-        """Note for the user that the draft omits a test which could never fit this application."""
+        """Record for the user that `init` omits a test which could never fit this application."""
         self.omissions.append(sentence)
         self.inapplicable.append(sentence)
 
     def name_of(self, cluster: SeenCluster) -> str:
-        """Return the name of a cluster's group, or else the names of its services."""
+        """Return a name for some services: that of their entry in `groups`, or else their own."""
         return self.description.group_of(cluster.services) or ", ".join(cluster.services)
 
     def with_command(self, key: str, cluster: SeenCluster) -> list[str]:
-        """Return a cluster's services that have a driver or a command for an operation.
+        """Return a store's services that have a driver or a command for a given operation.
 
         `key` names the operation as in the description, such as `read`.
         """
@@ -85,10 +85,10 @@ class SuiteOutline:
 
     @cached_property
     def is_tested_as_a_whole(self) -> bool:
-        """Whether the draft gets tests of the application as a whole, such as a reboot.
+        """Whether `init` drafts tests of the application as a whole, such as a reboot.
 
-        It does not if there are only stores without a restart policy, since their own tests cover
-        the same.
+        It does not if there are only stores without a restart policy, since the tests of those
+        stores cover the same.
         """
         seen = self.seen
         has_probes = bool(seen.clusters or seen.description.healthy or seen.with_healthcheck)
@@ -101,7 +101,7 @@ class SuiteOutline:
         return next(filter(None, map(self.seen.unkillable.get, cluster.services)), "")
 
     def names_source(self, names: Sequence[str]) -> str:
-        """Return the Python literal that names the victims of a fault in a drafted test.
+        """Return the Python literal that names the nodes which a fault hits in a drafted test.
 
         It is a group's name, a service's name, or a list of services.
         """
@@ -112,7 +112,7 @@ class SuiteOutline:
 
 
 class Family:
-    """The base of the classes that each add one family of related tests to a drafted suite."""
+    """The base class for generators that each add related tests to a drafted suite."""
 
     def __init__(self, outline: SuiteOutline) -> None:
         self._outline = outline
@@ -121,10 +121,10 @@ class Family:
 
 
 def node_source(node: str, leader: str) -> str:
-    """Return the Python expression for a drafted test's victim: the leader, or else `node`."""
+    """Return the Python source for the node that a drafted test hits: the leader, or `node`."""
     return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'
 
 
 def with_data(cluster: SeenCluster) -> Collection[str]:
-    """Return a cluster's services that keep data, or all of them if their roles are unknown."""
+    """Return a store's services that keep data, or all its services if their roles are unknown."""
     return [service for service, role in cluster.roles.items() if role.files] or cluster.services

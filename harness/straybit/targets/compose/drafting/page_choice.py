@@ -77,7 +77,7 @@ class PageChoice:
     # -- through a proxy ---------------------------------------------------------------------------
 
     def unreached_sites(self, proxy: str, pages: Collection[Page]) -> list[Site]:
-        """Return a reverse proxy's route to each service behind it that serves none of `pages`."""
+        """Return a reverse proxy's routes to the services that none of `pages` reaches."""
         reached = (self._client.site_of(proxy, page) for page in pages)
         services = {site.service for site in reached if site}
         first_sites = {site.service: site for site in reversed(self._sites_of(proxy))}
@@ -87,7 +87,7 @@ class PageChoice:
         return [site for site in self._client.sites if site.proxy == proxy]
 
     def _choose_behind(self, proxy: str, service: str, ports: Sequence[int]) -> list[Visit]:
-        """Choose the web pages that reach a service through a reverse proxy.
+        """Choose the web pages that tests request to reach a service through a reverse proxy.
 
         This tries each route on each port, until one leads to a page with content.
         """

@@ -63,7 +63,7 @@ Period = tuple[float, float]
 
 @dataclass(frozen=True)
 class Visit:
-    """A web page that has given the same HTTP `answer` to several GETs, made during `periods`."""
+    """A web page that has given the same HTTP `answer` to several GETs, sent during `periods`."""
 
     page: Page
     answer: PageAnswer
@@ -76,7 +76,7 @@ class Visit:
 
 
 class PageSearch:
-    """Crawls the web pages of a service from the page `front`, to find some for probing it.
+    """Crawls a service's web pages, starting at `front`, to find some that can serve as probes.
 
     The service speaks HTTP on `ports`. If it is a reverse proxy, the crawl stays with the service
     behind `front`. `hints` are the URL paths that health checks use.
@@ -147,7 +147,7 @@ class PageSearch:
             yield from self._visit_all(pages)
 
     def _take_links(self) -> list[Page]:
-        """Return the linked web pages to crawl next; only one of those that differ just in ids."""
+        """Return the linked web pages to crawl next; URLs that differ only in ids count once."""
         shapes = set(map(_shape_of, self._asked))
         pages: list[Page] = []
         for page in filter(self._may_ask, self._links):
@@ -216,7 +216,7 @@ class PageSearch:
             yield from visits
 
     def _visit(self, page: Page) -> Visit | None:
-        """Request a web page several times, and return the result if it is the same each time.
+        """Request a web page several times, and return the reply if it is the same each time.
 
         The first GET does not count: it may meet a connection that attaching has closed, or open a
         new one.

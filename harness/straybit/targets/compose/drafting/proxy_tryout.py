@@ -44,9 +44,9 @@ These are tried even if they have not called the store: a pooler waits for its f
 
 @dataclass(frozen=True)
 class _Port:
-    """A service's port that speaks a store's protocol, and so may be a proxy in front of it.
+    """A service's port that speaks a store's protocol, and so may be a proxy in front of the store.
 
-    `error` says why a trial write through it has failed, if one has.
+    `error` says why a test write through it has failed, if one has.
     """
 
     service: str
@@ -58,7 +58,7 @@ class _Port:
 class ProxyTryout:
     """Finds the balancers and poolers in front of a store, by writing through their ports.
 
-    It writes where the store's working driver does, so that driver removes the data again.
+    It writes to the same place as the store's own driver, which later removes that data.
     """
 
     def __init__(self, driven: DrivenStore, neighbours: Neighbours) -> None:

@@ -1,4 +1,4 @@
-"""The risks that a survey shows before any test. This module does no I/O."""
+"""The risks of data loss that `init` sees before any test. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ MAX_NAMED = 3
 
 
 class _Event(Enum):
-    """A kind of incident that can lose data, such as a crash. The most common come first."""
+    """A kind of incident that can lose data, such as a crash, from common to rare."""
 
     NEW_CONTAINER = "A new container loses data"
     RESTART = "A restart or a crash can empty some data"
@@ -35,7 +35,10 @@ class _Event(Enum):
 
 
 def list_risks(seen: SeenApplication) -> list[str]:
-    """Return a sentence for each risk that `init` has seen in an application, worst first."""
+    """Return a sentence for each risk of data loss that `init` has seen in an application.
+
+    The worst come first.
+    """
     reasons = defaultdict(list)
     reasons[_Event.NEW_CONTAINER] = [reason for reason, _ in _outside_volumes(seen)]
     for cluster in seen.known:
@@ -111,7 +114,7 @@ def _of_a_pull(seen: SeenApplication) -> Iterator[str]:
 def _of_lost_writes(
     store: KnownStore, lines: Sequence[str], *, fails_over: bool
 ) -> Iterator[Weakness]:
-    """Yield a store's known weaknesses that can lose writes in this set-up, and can be fixed.
+    """Yield a store's known weaknesses that can lose writes as it is configured, and can be fixed.
 
     A weakness that no setting prevents says nothing about the user's set-up.
     """

@@ -69,7 +69,7 @@ def find_s3_port(services: ComposeServices, service: str, say: Say) -> S3Setting
 def with_known_keys(
     services: ComposeServices, settings: S3Settings, servers: Mapping[str, RoleMatch]
 ) -> Iterator[S3Settings]:
-    """Yield S3 settings with each access key and secret key that the servers may accept."""
+    """Yield S3 settings with each pair of access and secret key that a server may accept."""
     for service, match in servers.items():
         configs = find_configs(services, match.store, [service])
         for keys in match.store.s3_keys or ():
@@ -89,7 +89,7 @@ def try_keys(
     blank: S3Settings,
     candidates: Sequence[S3Settings],
 ) -> TriedEndpoint:
-    """Try an S3 upload with the first candidate credentials whose variables exist.
+    """Try an S3 upload with the first candidate credentials whose environment variables are set.
 
     The endpoint with those credentials is added to `endpoints`.
     """
@@ -109,7 +109,7 @@ def try_keys(
 
 
 def upload_samples(endpoints: S3Endpoints, service: str) -> Iterator[bytes]:
-    """Upload one workload object of each size to S3, and yield the unique value in each."""
+    """Upload a test object of each of the workload's sizes to S3; yield each one's value."""
     run = secrets.randbits(32)
     with closing(endpoints.connect(service, CHECKSUMS["md5"])) as s3:
         for number in range(len(PADDING_BYTES)):

@@ -1,4 +1,4 @@
-"""What `init` has found out about an application, and the clusters that follow from it; pure."""
+"""What `init` has found out about an application, and how its services group. No I/O."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ Those that were sent for a shorter time, such as those of a join, may never come
 
 @dataclass(frozen=True)
 class TriedCommand:
-    """A shell command that `init` has tried for a draft, and its `error`; empty if it worked."""
+    """A shell command that `init` has tried for the description, and its `error`, if it failed."""
 
     text: str
     error: str = ""
@@ -36,7 +36,10 @@ class TriedCommand:
 
 @dataclass(frozen=True)
 class TriedEndpoint:
-    """The settings of an S3 endpoint. If there is an `error`, its keys are blanks."""
+    """The settings that `init` has tried for an S3 endpoint.
+
+    If there is an `error`, the access key and the secret key are blanks.
+    """
 
     settings: S3Settings
     error: str = ""
@@ -86,19 +89,19 @@ class TriedStore:
     backup: SuggestedBackup = UNTRIED_BACKUP
     cache_sign: CacheSign | None = None
     fronts: Sequence[str] = ()
-    """The other services that speak the store's protocol."""
+    """The services besides the store's nodes that speak its protocol, such as poolers."""
     unused_proxies: Sequence[str] = ()
     """A sentence for each of the `fronts` that gets no writes."""
 
     @property
     def is_cache(self) -> bool:
-        """Whether the store's description has `cache: true`, or its draft will."""
+        """Whether a store is only a cache, as the description says or `init` has found."""
         return self.settings.cache or bool(self.cache_sign and self.cache_sign.is_certain)
 
 
 @dataclass(frozen=True)
 class TriedCaller:
-    """What `init` has found that tests can use to tell whether a service works.
+    """How tests can tell whether a service works, as `init` has found by trying probes on it.
 
     It becomes the service's `CallerSettings`. In `requests`, each store goes by its first node.
     """
@@ -147,7 +150,7 @@ class SeenApplication:
     """The image of each running service."""
     nodes: Sequence[str]
     links: Mapping[str, str]
-    """The wire of each link in use."""
+    """The protocol of each link in use."""
     messages: Sequence[CapturedMessage] = ()
     known: Sequence[SeenCluster] = ()
     commands: Mapping[str, Mapping[str, TriedCommand]] = field(default_factory=dict)
@@ -192,13 +195,13 @@ class SeenApplication:
     written_images: Mapping[str, str] = field(default_factory=dict)
     """The `image` of each service that the compose file does not build."""
     original: OriginalData = field(default_factory=OriginalData)
-    """The user's own containers."""
+    """The user's own containers, as opposed to those of the copy."""
     start_s: float = 0.0
     """How long the copy took to start, or 0 without a copy."""
 
     @cached_property
     def calls(self) -> list[tuple[str, str]]:
-        """The caller and the callee of each link between services."""
+        """The calling and the called service of each link that `init` has seen in use."""
         return calls_in(self.links)
 
     @cached_property
@@ -208,9 +211,10 @@ class SeenApplication:
 
     @cached_property
     def clusters(self) -> list[SeenCluster]:
-        """The application's clusters: known stores, and other services that talk as peers.
+        """The groups of services that work as one: each known store, and each other set of peers.
 
-        The largest come first. Those in which another store elects its leader come last.
+        The largest come first. Those in which another store elects its leader, such as etcd, come
+        last.
         """
         taken = {self.balancer, *(name for cluster in self.known for name in cluster.services)}
         calls = (call for call in self.calls if taken.isdisjoint(call))
@@ -221,9 +225,10 @@ class SeenApplication:
         return sorted(by_size, key=self.is_coordinator)
 
     def _are_peers(self, caller: str, callee: str) -> bool:
-        """Return whether two linked services are peers: they call each other, or run alike.
+        """Return whether a service and one that it calls are peers, such as two nodes of one store.
 
-        A worker often has the image of its API, but it does not serve the same.
+        Peers call each other, or have the same image and serve alike. A worker often has the image
+        of its API, but it does not serve the same.
         """
         if (callee, caller) in self.calls:
             return True
@@ -250,7 +255,7 @@ class SeenApplication:
 
     @property
     def checked_callers(self) -> list[str]:
-        """The callers whose recovery the tests can verify, whether described or newly drafted."""
+        """The callers whose recovery tests can verify, with probes from the user or from `init`."""
         own = (name for name, one in self.description.callers.items() if not one.optional)
         return [*own, *(name for name, one in self.callers.items() if one.is_checked)]
 
@@ -265,7 +270,7 @@ class SeenApplication:
 
     @property
     def ways_in(self) -> list[str]:
-        """The callers that listen on a port, so that a test could write through them."""
+        """The callers that listen on a port, so that a test could write data through them."""
         return [name for name in self.checked_callers if (self.ports or {}).get(name)]
 
     def queues(self) -> Iterator[tuple[str, SeenCluster]]:
@@ -277,7 +282,7 @@ class SeenApplication:
                     yield worker, cluster
 
     def tried_store(self, cluster: SeenCluster) -> TriedStore | None:
-        """Return the result of trying a cluster's driver, if it has one."""
+        """Return what `init` has learned by trying a store's driver, if it has tried one."""
         return next((one for one in self.stores if one.settings.nodes[0] in cluster.services), None)
 
     def failover_of(self, cluster: SeenCluster) -> FailoverMode | None:
@@ -302,7 +307,7 @@ class SeenApplication:
         return None
 
     def coordinators_of(self, cluster: SeenCluster) -> list[SeenCluster]:
-        """Return the clusters, such as etcd, that a store uses to elect its leader."""
+        """Return the coordinators, such as etcd, that a store uses to elect its leader."""
         failover = self.failover_of(cluster)
         if failover is None or not failover.lease_s:
             return []
@@ -311,7 +316,7 @@ class SeenApplication:
         return [other for other in able if not callees.isdisjoint(other.services)]
 
     def is_coordinator(self, cluster: SeenCluster) -> bool:
-        """Return whether another store uses a cluster to elect its leader, as Patroni uses etcd."""
+        """Return whether a store elects the leader of another one, as etcd does for Patroni."""
         return any(cluster in self.coordinators_of(other) for other in self.known)
 
     def with_callees(self, services: Iterable[str]) -> list[str]:
@@ -322,11 +327,11 @@ class SeenApplication:
         return sorted(reached)
 
     def nodes_of(self, services: Collection[str]) -> list[str]:
-        """Return the nodes of the given services, with one for each container of a service."""
+        """Return the names of the given services' nodes, one for each of their containers."""
         return sorted(node for node in self.nodes if service_of(node) in services)
 
     def messages_within(self, cluster: SeenCluster) -> list[CapturedMessage]:
-        """Return the messages between the nodes of a cluster."""
+        """Return the network messages that `init` has captured within a group of services."""
         services = set(cluster.services)
         return [message for message in self.messages if services >= set(link_ends(message.link))]
 
@@ -339,7 +344,7 @@ class SeenApplication:
         return has_datagrams and span_s < ROUTINE_S
 
     def stores_objects(self, cluster: SeenCluster) -> bool:
-        """Return whether the workload's S3 uploads are stored by the given cluster."""
+        """Return whether a given group of services stores the workload's S3 uploads."""
         if cluster.store is not None and cluster.store.s3_keys is None:
             return False
         behind = {callee for caller, callee in self.calls if caller in self.s3}
@@ -347,7 +352,7 @@ class SeenApplication:
 
 
 def calls_in(links: Iterable[str]) -> list[tuple[str, str]]:
-    """Return the caller and the callee of each link between services."""
+    """Return the calling and the called service of each of the given links between services."""
     return sorted({ends for ends in map(link_ends, links) if TEST not in ends})
 
 
@@ -368,9 +373,9 @@ def find_balancer(
 
 
 def known_clusters(matches: Mapping[str, RoleMatch], links: Iterable[str]) -> list[SeenCluster]:
-    """Group the services that run the same kind of store into clusters, by who calls whom.
+    """Group the services that run the same kind of store into separate stores, by who calls whom.
 
-    Two servers that never talk, such as a cache and a queue, are separate clusters.
+    Two servers that never talk, such as a cache and a queue, are separate stores.
     """
     calls = [
         (caller, callee)
@@ -387,7 +392,7 @@ def known_clusters(matches: Mapping[str, RoleMatch], links: Iterable[str]) -> li
 def connected_sets(
     services: Iterable[str], calls: Iterable[tuple[str, str]]
 ) -> list[tuple[str, ...]]:
-    """Split services into connected groups, given the pairs of a caller and its callee."""
+    """Split services into groups that are connected by calls, given pairs of caller and callee."""
     set_of = {service: {service} for service in services}
     for caller, callee in calls:
         joined = set_of[caller] | set_of[callee]

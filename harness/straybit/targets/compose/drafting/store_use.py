@@ -53,7 +53,7 @@ class StoreUse:
         self._busy: set[str] = set()
 
     def record(self) -> None:
-        """Start recording traffic on the callers' links that have not been recorded so far."""
+        """Start recording the traffic on each link from a caller, unless it is recorded already."""
         for link, proxy in self._links.server.proxies().items():
             if link_ends(link)[0] in self._names and not proxy.toxics:
                 self._links.observe(link)
@@ -63,7 +63,7 @@ class StoreUse:
         return [store for store, way in self._ways.items() if self._neighbours.may_call(name, way)]
 
     def behind(self, name: str) -> list[str]:
-        """Return a service, and the other callers to which it may pass a request on."""
+        """Return a caller, and the other callers to which it may forward a request."""
         reached = [name]
         for one in reached:
             callees = self._neighbours.callees_of(one)
@@ -73,9 +73,9 @@ class StoreUse:
     def _common(
         self, name: str, store: str, periods: Sequence[Period], *, is_own: bool
     ) -> set[str]:
-        """Return the kinds of request, such as reads, that a service sent a store in every period.
+        """Return the kinds of request, such as reads, that a service sent a store in all periods.
 
-        Only requests that succeeded count.
+        `periods` are spans of time. Only requests that succeeded count.
         """
         traffic = self._traffic
         log, caller = traffic.read(), traffic.node_of(name)
@@ -89,11 +89,11 @@ class StoreUse:
     # -- what the services send by themselves ------------------------------------------------------
 
     def watch(self, say: Callable[[str], None], *, silent: Collection[str]) -> None:
-        """Find the kinds of request that services send to their stores without being asked.
+        """Find the kinds of request that services send to their stores without being probed.
 
         This watches for two periods, and keeps the kinds that succeed in both. The second ends
-        early once it has had all kinds of the first, and no service may be late. A client library
-        pings by itself, so a ping only counts if a probe has caused it.
+        early once it has had all kinds of the first, and no service may still be connecting. A
+        client library pings by itself, so a ping only counts if a probe has caused it.
         """
         self._kinds.clear()
         names = list(filter(self._stores_of, self._names))
@@ -126,7 +126,7 @@ class StoreUse:
         }
 
     def _may_be_late(self, name: str) -> bool:
-        """Return whether a service may still be starting, or about to connect again."""
+        """Return whether a service may yet call its store, as it is starting or reconnecting."""
         is_idle_worker = self.unchecked_stores(name) and not self._neighbours.ports_of(name)
         return bool(is_idle_worker) or self.has_lost_store(name)
 
@@ -146,9 +146,10 @@ class StoreUse:
         self.add_causes(name, periods, is_own=True)
 
     def add_causes(self, name: str, periods: Sequence[Period], *, is_own: bool = False) -> bool:
-        """Record the kinds of store request that a probe of a service caused in all `periods`.
+        """Record the kinds of request, such as reads, that a probe made a service send to stores.
 
-        Return whether any of them was new.
+        Only kinds count that were seen in all the probe's `periods`. Return whether any of them was
+        new.
         """
         if not self._ways:
             return False
@@ -166,7 +167,7 @@ class StoreUse:
         return self._kinds[name, store] <= {SUBSCRIBE, ANY}
 
     def has_unreached_store(self, name: str) -> bool:
-        """Return whether a service, or one that it calls, has a store that no probe reaches yet."""
+        """Return whether a service, or one that it calls, has a store that no probe exercises."""
         pairs = ((other, store) for other in self.behind(name) for store in self._stores_of(other))
         return any(self._is_unreached(*pair) for pair in pairs)
 
@@ -179,7 +180,7 @@ class StoreUse:
         return self.has_unreached_store(name) and self._busy.isdisjoint(self.behind(name))
 
     def require_reads(self, name: str, page: Page, since: float) -> None:
-        """Raise MayWriteError if an HTTP GET has just caused any store request but a read."""
+        """Raise MayWriteError if an HTTP GET has just made a service do more than read a store."""
         LIVE.pause(1.5 * SETTLE_S)
         log = self._traffic.read()
         callers = map(self._traffic.node_of, self.behind(name))
@@ -194,7 +195,7 @@ class StoreUse:
         return any(self._neighbours.is_connected(name, way) for way in self._ways.values())
 
     def has_lost_store(self, name: str) -> bool:
-        """Return whether a service has called a store, and no longer does."""
+        """Return whether a service once had a connection to a store, and now has none."""
         neighbours = self._neighbours
         return any(
             neighbours.has_called(name, way) and not neighbours.is_connected(name, way)
@@ -218,5 +219,5 @@ class StoreUse:
         return requests
 
     def unchecked_stores(self, name: str) -> tuple[str, ...]:
-        """Return the stores that a service may use, but that no probe has made it use."""
+        """Return the stores that a service seems to use, but that no probe has made it call."""
         return tuple(store for store in self._stores_of(name) if not self._kinds[name, store])

@@ -32,7 +32,7 @@ Errors = dict[str, str]
 
 
 class CommandTryout:
-    """Tries the shell commands for the nodes of known stores, before they go into a draft.
+    """Tries the shell commands for the nodes of known stores, before `init` drafts them.
 
     Where the description has the user's own commands, it runs those instead.
     """
@@ -50,7 +50,7 @@ class CommandTryout:
         """For each container, a newly written id that its `read` has printed."""
 
     def results(self) -> dict[str, dict[str, TriedCommand]]:
-        """Return each command tried for a draft with its error, by description key and service."""
+        """Return the shell commands that `init` has tried, with any errors, by kind and service."""
         results: dict[str, dict[str, TriedCommand]] = {}
         for key, errors in self._errors.items():
             by_service = results[key] = {}
@@ -103,7 +103,7 @@ class CommandTryout:
         self._errors["traffic"] = self._on_each(partial(self._run, "traffic"), commands)
 
     def try_cluster(self, cluster: SeenCluster) -> None:
-        """Try the `healthy` and `state` commands on a cluster's nodes, once its size is known."""
+        """Try the `healthy` and `state` commands on a store's nodes, once their number is known."""
         names = [name for name in self._nodes if service_of(name) in cluster.services]
         roles = [self._nodes[name].match.role for name in names]
         keepers = sum(bool(role.files) for role in roles)
@@ -151,7 +151,7 @@ class CommandTryout:
 
 
 def _retry(attempt: Callable[[], Errors]) -> Errors:
-    """Repeat a try of some commands until none fails or time is up; return the last errors."""
+    """Retry some shell commands until none fails or time is up, and return the last errors."""
     errors: Errors = {}
 
     def run() -> Iterable[str]:

@@ -75,7 +75,7 @@ TRAFFIC_INTERVAL_S = 0.5
 def watch_application(
     application: Application, say: Say, *, in_place: bool, may_pause: bool = False
 ) -> SeenApplication:
-    """Watch a running application without any fault, and return what a draft needs to know.
+    """Watch a running application without any fault, and return what `init` needs to draft tests.
 
     This watches a copy, unless `in_place` is true or the description has `copy: false`. Raises
     BackendError, ProxyError and TargetError.
@@ -128,7 +128,7 @@ def watch_application(
 
 
 def _require_agreement(application: Application) -> None:
-    """Refuse `init --in-place` if the existing description would run the tests on a copy."""
+    """Raise TargetError if `init --in-place` contradicts a description that asks for a copy."""
     has_key = "copy" in (application.model.get(KEY) or ())
     is_decided = has_key or application.description_file is not None
     if is_decided and description_as_written(application.model).copy:
@@ -136,7 +136,7 @@ def _require_agreement(application: Application) -> None:
 
 
 def _with_files(seen: SeenApplication, application: Application) -> SeenApplication:
-    """Add the backups and images that the compose files name to the findings of `init`.
+    """Add to the findings of `init` the backup jobs and Docker images that the compose files name.
 
     This runs none of the backup commands.
     """
@@ -201,9 +201,9 @@ class _Watch:
         return services.copy.start_s
 
     def _try_nodes(self) -> set[str]:
-        """Find the nodes of known stores, and write to them.
+        """Recognise the containers that run known stores, and try to write to those stores.
 
-        Return the nodes whose server has only started in the meantime.
+        Return the nodes whose server has only started during this attempt.
         """
         began = LIVE.now()
         nodes = recognise_nodes(self._services)
@@ -311,9 +311,10 @@ class _Watch:
             self._say("Running your own `traffic`, to see its messages.")
 
     def _watch_traffic(self, *, since: float) -> None:
-        """Run the `traffic` commands, and let the proxies record the links for a few seconds.
+        """Run the `traffic` commands, and let the proxies record all links for a few seconds.
 
-        They have recorded since attaching, so the time spent on trying commands counts, too.
+        They have recorded since attaching, so the time that `init` has spent on trying other
+        commands counts, too.
         """
         nodes = Counter(
             store.name for store in map(self._services.known_store, self._services.names) if store
@@ -369,9 +370,10 @@ class _Watch:
     # -- the other services ------------------------------------------------------------------------
 
     def _with_callers(self, seen: SeenApplication, neighbours: Neighbours) -> SeenApplication:
-        """Add to the findings of `init` how to probe each service that is not a cluster's node.
+        """Add to the findings of `init` how to probe each caller, to tell whether it works.
 
-        A service for which the user has written commands is a node, unless it uses a store.
+        A service for which the user has written commands counts as a node and gets no probes,
+        unless it uses a store.
         """
         description = self._description
         working = [store for store in seen.stores if not store.error]

@@ -49,7 +49,7 @@ class AdvisedEdits:
     def suggest_volumes(
         self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
     ) -> Remedy:
-        """Return the advice to give folders a volume, and remember to save their files first."""
+        """Return advice to put folders in volumes; note that their files need saving first."""
         self.note()
         remedy = suggest_volumes(folders, self.original, hosts=hosts)
         carried = (step for step in remedy.steps if isinstance(step, CarryFolder))
@@ -61,7 +61,7 @@ class AdvisedEdits:
         return self.original.find_unsaved(self._folders, self._surveys.values())
 
     def with_steps(self, advice: Iterable[Advice], surveys: Iterable[StoreSurvey]) -> list[Advice]:
-        """Return the advice for a failed test, plus the steps that save the data before any fix."""
+        """Return a failed test's advice, plus steps for the user to save data before a fix."""
         self._surveys |= {survey.name: survey for survey in surveys}
         parts = list(advice)
         has_remedy = any(isinstance(part, Cause) and part.remedy for part in parts)

@@ -75,7 +75,7 @@ def _mixes_moments(restore: Restore, find_facts: _FindFacts, *, is_only_possible
 def _diagnose_backup(
     history: TrialHistory, backup: BackupRecord, find_facts: _FindFacts
 ) -> Iterator[Cause]:
-    """Yield the flaws of a backup that its restore has shown, the best-supported one first."""
+    """Yield the flaws of a backup that restoring it has shown, the most certain first."""
     restores = find_restores(history)
     stores = [one for one in restores if not one.log.layout.is_application]
     has_any_write = any(restore.log.restored for restore in restores)
@@ -138,7 +138,7 @@ def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> Cau
 def _guess(
     history: TrialHistory, restores: Sequence[Restore], find_facts: _FindFacts
 ) -> Iterator[Advice]:
-    """Yield possible causes of a failed restore that has brought back all the user's own data."""
+    """Yield guesses at why the test of a restore has failed, though the user's own data is back."""
     for restore in restores:
         layout = restore.log.layout
         if layout.is_application and (restore.has_left_out_all or restore.age_s):

@@ -64,7 +64,7 @@ class StoreCase:
     def _find_causes(
         self, risks: Sequence[Risk], assessments: Sequence[Assessment]
     ) -> tuple[list[Cause], list[Risk]]:
-        """Return the causes of harm found in a store, and the kinds of harm that none explains."""
+        """Return the likely causes of a trial's harm in a store, and the unexplained harm."""
         causes = []
         left = list(risks)
         rivals = [one for one in self.handovers or () if one.overlap_s is not None]
@@ -151,10 +151,10 @@ class StoreCase:
 def _select(
     assessments: Iterable[Assessment], presence: Presence, risks: Collection[Risk]
 ) -> list[Assessment]:
-    """Select the known weaknesses of a store that explain any of the `risks`.
+    """Select the known weaknesses of a store that explain any of the given kinds of harm.
 
-    Only those whose `presence` matches count: confirmed, or only possible. A risk that an earlier
-    weakness brings along needs no cause of its own.
+    `presence` chooses between the confirmed weaknesses and those that are only possible. A kind of
+    harm that an earlier weakness also explains needs no cause of its own.
     """
     selected: list[Assessment] = []
     for one in assessments:

@@ -26,9 +26,8 @@ _WORD = rf"{_LETTERS}(?:[:_-]+{_LETTERS})*"
 _PHRASE = re.compile(rf"\b{_WORD}(?: {_WORD})+\b(?!=)")
 """Matches a phrase of words without numbers, which is the same in each run.
 
-They need no escapes in a pattern.
-
-A colon ends a phrase, because the same error may be reported from several places.
+Such words need no escapes in a pattern. A colon ends a phrase, because the same error may be
+reported from several places.
 """
 
 
@@ -40,7 +39,7 @@ def describe_new_lines(
     *,
     event: str = "got the message",
 ) -> str:
-    """Quote a node's log lines that are new after a fault, and suggest a pattern that matches."""
+    """Quote a node's log lines that are new after a fault, and suggest a regex for `checks`."""
     advice = suggest_pattern(check, f"{node} {event}", before, after, max_lines=MAX_LINES_SHOWN)
     return "\n".join(advice) or f"{node} {event}, and logged nothing new."
 
@@ -91,7 +90,7 @@ def _likelihood(line: str) -> tuple[bool, bool, bool]:
 
 
 def _candidates_in(line: str) -> tuple[str, ...]:
-    """Return the parts of a log line that could match it: phrases, and names like `BadDigest`."""
+    """Return parts of a log line to suggest as its regex: phrases, and names like `BadDigest`."""
     plain = _without_codes(line)
     words = re.findall(r"\w+", plain) if names_a_check(plain) else []
     return (*phrases_in(line), *filter(names_a_check, words))
@@ -128,6 +127,9 @@ def _weight(phrase: str) -> tuple[bool, bool, int]:
 
 
 def phrases_in(line: str) -> tuple[str, ...]:
-    """Return the phrases of plain words in a log line, or its single words if it has none."""
+    """Return the runs of plain words in a log line, as candidates for a regex that matches it.
+
+    If it has no such run, return its single words.
+    """
     plain = _without_codes(line)
     return tuple(_PHRASE.findall(plain) or re.findall(r"\b[A-Za-z_]+\b", plain))

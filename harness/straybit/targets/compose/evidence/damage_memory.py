@@ -39,7 +39,7 @@ _DECODER = msgspec.json.Decoder(_LeftDamage)
 
 
 def remember_damage(services: ComposeServices) -> None:
-    """Save to a file how each container's data differs from its baseline, for later runs."""
+    """Save how each container's `state` output differs from normal, so that later runs know it."""
     for name, baseline in services.baseline_states.items():
         try:
             lines = _digests(services.read_state(name))

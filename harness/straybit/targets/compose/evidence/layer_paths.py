@@ -16,12 +16,11 @@ MAX_SEPARATE = 4
 def choose_paths(
     layer: Layer, *, mounts: Collection[str], code_folder: str, is_folder: Callable[[str], bool]
 ) -> list[str]:
-    """Choose a few paths that cover all that a container has written outside its mounts.
+    """Choose a few paths to save that cover all that a container has written outside its mounts.
 
-    More files may appear in a folder before it is saved.
-
-    An archive of a folder also has what is mounted below it, and the files of the image.
-    Putting those back would overwrite a volume, or the code of a new image.
+    A whole folder is safer than its files, since more may appear in it before it is saved. But an
+    archive of a folder also has what is mounted below it, and the files of the image. Putting those
+    back would overwrite a volume, or the code of a new image.
     """
     around_mounts = {parent for point in mounts for parent in PurePosixPath(point).parents}
     around_code = {PurePosixPath(code_folder or "/"), *PurePosixPath(code_folder or "/").parents}

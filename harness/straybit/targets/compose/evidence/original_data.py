@@ -55,7 +55,7 @@ class OriginalContainer:
 
     @property
     def needs_host_name(self) -> bool:
-        """Whether a store would miss its data in a new container, which has another host name."""
+        """Whether a store names its data after its host name, which a new container changes."""
         return bool(self.store and self.store.names_data_after_host and not self.keeps_host_name)
 
     def record(self, *, is_in_memory: bool) -> UserContainer:

@@ -1,4 +1,4 @@
-"""Explain harm to the user's own data by the flaws of its datasets. This module does no I/O."""
+"""Explain harm to the user's own data by weak tables or keys. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
 
 class OwnDataAdvice:
-    """Explains harm to the user's own data in one store by flaws of the affected tables or keys."""
+    """Explains lost own data in a store by weak tables or keys, such as an unlogged table."""
 
     def __init__(
         self, findings: TrialFindings, survey: StoreSurvey | None, risks: Sequence[Risk]
@@ -51,7 +51,7 @@ class OwnDataAdvice:
         return harm.dataset.volatility if harm.risk is Risk.LOST_OLD_DATA else ""
 
     def explains(self, risk: Risk) -> bool:
-        """Return whether a kind of harm has only hit tables or keys whose flaws explain it."""
+        """Return whether a kind of harm has only hit tables or keys with a known weakness."""
         findings = self._findings
         others = [data for data in findings.data if not isinstance(data, OwnDataFindings)]
         is_elsewhere = any(risk in data.find_risks() for data in others)
@@ -61,7 +61,7 @@ class OwnDataAdvice:
         return bool(harms) and all(map(self._flaw_behind, harms)) and not is_elsewhere
 
     def find_causes(self, store: KnownStore, services: Sequence[str]) -> Iterator[Cause]:
-        """Yield a likely cause for each flaw of a table or key set that explains its loss."""
+        """Yield a likely cause of lost data for each weakness, such as an unlogged table."""
         by_flaw = defaultdict(list)
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
@@ -80,7 +80,10 @@ class OwnDataAdvice:
 def explain_application(
     findings: TrialFindings, risks: Sequence[Risk], suggest_volumes: SuggestVolumes
 ) -> Iterator[Advice]:
-    """Explain harm to an application's files and SQLite, and to tables that it empties at start."""
+    """Yield the likely causes of harm that lie in the application itself, and not in a store.
+
+    That is harm to its files and SQLite databases, and to tables that it empties at its start.
+    """
     checks = {check.store: check for check in findings.history.own_data}
     by_store = defaultdict(list)
     for harm in OwnDataFindings(findings.history).proven:
@@ -122,9 +125,9 @@ def suggest_exemption(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iter
 
 
 def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
-    """Return whether a kind of harm has hit anything besides the application's files and SQLite.
+    """Return whether a trial has a kind of harm outside the application's files and SQLite files.
 
-    Tables that the application empties at its start do not count either.
+    Harm in tables that the application empties at its start does not count either.
     """
     checks = {check.store: check for check in findings.history.own_data}
     harms = [harm for harm in OwnDataFindings(findings.history).proven if harm.risk is risk]

@@ -196,10 +196,10 @@ def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | No
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Cause]:
-    """Return the likely causes that a trial's faults have found by themselves while they ran.
+    """Return the likely causes of harm that straybit noticed while applying a trial's faults.
 
-    Those in `excluded` services are left out. What a fault has seen of the set-up is better
-    evidence than a store's usual weakness.
+    Those that concern only `excluded` services are left out. What a fault has seen of the set-up is
+    better evidence than a store's usual weakness.
     """
     diagnoses = []
     for period in history.periods:
@@ -211,9 +211,10 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[C
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:
-    """Group the kinds of harm in a trial by the name of the store that has shown them.
+    """Group the kinds of harm in a trial, such as lost data, by the store in which they showed.
 
-    The name is empty for the only store, and for harm that no store of a workload has shown.
+    The store's name is empty if it is the only one, and for harm that no store of a workload has
+    shown.
     """
     by_store = defaultdict(list)
     for risk in risks:
@@ -246,9 +247,10 @@ def _find_suspect(
 def _stopped_upstreams(
     findings: TrialFindings, risks: Sequence[Risk], upstreams: Mapping[str, Sequence[str]]
 ) -> set[str]:
-    """Return the services that a fault has stopped behind the S3 endpoints with harmed objects.
+    """Return the services that a fault has stopped, among those behind harmed S3 endpoints.
 
-    A reboot also stops the balancer and the application, which keep none of the objects.
+    An endpoint is harmed if its objects are. A reboot also stops the balancer and the application,
+    which keep none of the objects.
     """
     of_data = DATA_RISKS.intersection(risks)
     endpoints = {node for risk in of_data for node in nodes_behind(findings, risk)}

@@ -42,7 +42,7 @@ class StateReader:
 
     @property
     def age_s(self) -> float:
-        """The seconds since the application's state was last read; infinity after `invalidate`."""
+        """The seconds since the `state` commands last ran; infinity if their output is outdated."""
         return time.monotonic() - self._read_at
 
     def invalidate(self) -> None:
@@ -50,13 +50,16 @@ class StateReader:
         self._read_at = -math.inf
 
     def read(self, expected: ExpectedLines) -> State:
-        """Run the user's `state` commands, and cache their differences from the baseline."""
+        """Run the user's `state` commands; cache and return how the output differs from normal."""
         self.latest = self.sample(expected)
         self._read_at = time.monotonic()
         return self.latest
 
     def sample(self, expected: ExpectedLines) -> State:
-        """Run the `state` commands, and return their differences from the baseline. Thread-safe."""
+        """Run the user's `state` commands, and return how their output differs from normal.
+
+        This is thread-safe.
+        """
         names = list(self._services.baseline_states)
         reads = [partial(self._differences, name, expected) for name in names]
         results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)

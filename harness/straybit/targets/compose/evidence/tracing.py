@@ -55,13 +55,15 @@ class LinkTracer:
         return sorted(recent, key=lambda message: message.at)
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterator[SentOn]:
-        """Yield proof for each flip whose receiver has passed the wrong value to another node."""
+        """Yield proof for each flip whose receiver has forwarded the corrupted value."""
         messages = self.messages()
         return filter(None, (trace(receipt, messages) for receipt in receipts))
 
 
 def trace(receipt: Receipt, messages: Sequence[CapturedMessage]) -> SentOn | None:
-    """Return the proof that the receiver of a flip has sent its wrong value to a third node.
+    """Return proof that the receiver of a flipped message has forwarded it to a third node.
+
+    That is a later message with the corrupted value.
 
     A message back to the sender proves nothing, because an error may quote what it rejects.
     """

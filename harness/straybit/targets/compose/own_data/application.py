@@ -62,7 +62,7 @@ class ApplicationData:
 
     @contextmanager
     def sparing(self, paths: Mapping[str, Sequence[str]]) -> Iterator[None]:
-        """Leave the given paths out of the check for lost files during the block, by container."""
+        """Exempt some paths of each container from the check for lost files, during the block."""
         self._spared = paths
         try:
             yield
@@ -133,9 +133,10 @@ class ApplicationData:
                 store.data.new_witness = partial(StoreWitness, traffic)
 
     def watch(self) -> list[DataWatch]:
-        """Read the application's files and SQLite before a trial; return objects that compare them.
+        """Read the application's files and SQLite databases before a trial.
 
-        Those for files come last, since comparing files may restart a service.
+        Return objects that compare them after it. Those for files come last, since comparing files
+        may restart a service.
         """
         if not (names := self._names):
             return []
@@ -151,7 +152,7 @@ class ApplicationData:
         return [*databases, *files]
 
     def watch_update(self) -> UpdateWatch:
-        """Read the application's data before an update; return an object to compare it later."""
+        """Read the application's data before an update; return an object that checks it after."""
         stores = [store for store in self._stores if store.data.has_values]
         return ApplicationUpdate(self._services, self, stores=stores, names=self._names)
 

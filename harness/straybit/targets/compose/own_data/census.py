@@ -54,7 +54,7 @@ class Census:
     databases: Collection[str] = ()
     digests: Mapping[str, str | None] = field(default_factory=dict)
     shipped: Collection[str] = ()
-    """The files whose bytes the image has, too. Only a census before an update knows them."""
+    """The files whose bytes the image has, too. Only a listing before an update knows them."""
     exempt: Sequence[str] = ()
     started: int = 0
     is_complete: bool = True
@@ -112,11 +112,11 @@ class Census:
 
     @cached_property
     def collections(self) -> set[str]:
-        """The folders of a container that have any file below them, except generated subfolders."""
+        """A container's folders with files below them, except those named like ids or dates."""
         return self.collections_around(self.files)
 
     def find_weeded(self, later: Census) -> set[str]:
-        """Return the folders that have lost some files, but not all, by a `later` listing."""
+        """Return the folders that lack some of their files in a `later` listing, but not all."""
         gone = self.files.keys() - later.files.keys()
         return set(map(self.collection_of, gone)) & later.collections
 
@@ -164,7 +164,7 @@ def choose_hashed(census: Census) -> set[str]:
 def choose_fitting(
     paths: Iterable[str], files: Mapping[str, FileStatus], left: int
 ) -> Iterator[str]:
-    """Yield the files that together fit into `left` bytes, skipping any that is too large."""
+    """Yield files while their total size fits into `left` bytes, skipping any that is too large."""
     for path in paths:
         if files[path].size <= left:
             left -= files[path].size

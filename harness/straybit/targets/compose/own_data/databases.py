@@ -162,9 +162,9 @@ class DatabaseWatch:
         return None
 
     def inspect_empty(self) -> int:
-        """Return 0, since an SQLite file is not inspected before its backup is restored.
+        """Return 0 for the number of an SQLite file's tables that lack data before a restore.
 
-        Only a store is started empty before its restore, to count the tables that then lack data.
+        That is only counted for a store, which is started empty before its backup is restored.
         """
         return 0
 

@@ -49,7 +49,7 @@ class RestartTrace:
     written: Collection[str] = ()
     read_after_write: Collection[str] = ()
     weeded: Collection[str] = ()
-    """The collections that have lost some files, and have others."""
+    """The folders that have lost some files, and still have others."""
     why_blind: str = ""
     """Why the restart could not show which files were read."""
 
@@ -109,7 +109,7 @@ class Disposal:
     # -- the trial has taken its storage away ------------------------------------------------------
 
     def _rule_on_rebuilt(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether it is harm that the application has recreated a lost file differently."""
+        """Decide whether it counts as harm that a lost file was recreated with other content."""
         if self.before.census.place_of(path) is Place.TMPFS:
             return Ruling(disposable="each start makes it again in a tmpfs")
         if trace is None:
@@ -135,13 +135,13 @@ class Disposal:
         return NOT_MADE_AGAIN
 
     def _may_be_restored(self, path: str) -> bool:
-        """Return whether restoring a backup has brought back any other file of a file's volume."""
+        """Return whether a restore has brought back anything in the volume of a given file."""
         return self.before.is_restored and self.before.census.point_of(path) in self._restored
 
     def _rule_on_written(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether a file that the application wrote after a restore shows a faulty backup.
+        """Decide whether a file that was written anew after a restore was missing from the backup.
 
-        If a start only writes that file when it is missing, then the restore lacked it.
+        If the application's start only writes that file when it is missing, the restore lacked it.
         """
         if self._conventions.why_disposable(path):
             return Ruling()
@@ -208,7 +208,7 @@ class Disposal:
 
     @cached_property
     def _arrivals(self) -> set[FileStatus]:
-        """The sizes and times of the files that a trial added or changed, to recognise renames."""
+        """The sizes and times of the files that appeared or changed in a trial, to spot renames."""
         return set(self._changed.values())
 
     @cached_property

@@ -12,7 +12,7 @@ from straybit_faults.disk.census_protocol import FileStatus
 
 @dataclass(frozen=True, kw_only=True)
 class Aftermath:
-    """What a container's files look like after a trial, for comparison with their earlier listing.
+    """The state of a container's files after a trial, for comparison with an earlier listing.
 
     The trial `began`, and the container last `started`, at these times. `discarded` are the mount
     points whose storage is gone.
@@ -36,7 +36,7 @@ class FileHistory:
         self._weeded: set[str] = set()
 
     def add(self, census: Census) -> FilesBefore:
-        """Add a new listing of a container's files, and return what is known before a trial."""
+        """Record a new listing of a container's files; return it with which of them are at rest."""
         last, self._last = self._last or census, census
         changed = (path for path, now in census.files.items() if last.files.get(path, now) != now)
         self._restless.update(changed)
@@ -57,15 +57,18 @@ class FilesBefore:
     census: Census
     resting: Collection[str]
     new: Collection[str] = ()
-    """The files that straybit's own traffic has made since the census before."""
+    """The files that straybit's own traffic has made since the previous listing."""
     weeded: Collection[str] = ()
-    """The collections from which the application has deleted some files without a fault."""
+    """The folders from which the application has deleted some files without a fault."""
     is_restored: bool = False
     recent: Collection[str] = ()
     """The files that have appeared around a backup, which need only be back if a row names them."""
 
     def until_disaster(self, now: Census) -> FilesBefore:
-        """Narrow the files that a restore must bring back to those that are still unchanged."""
+        """Limit the files that a restore must bring back to those that have not changed.
+
+        `now` lists the container's files again, just before a test destroys its data.
+        """
         census = self.census
         resting = {path for path in self.resting if now.files.get(path) == census.files[path]}
         new = now.files.keys() - census.files.keys()

@@ -108,9 +108,10 @@ class FileWatch:
             self.before, self.why_unread = None, now
 
     def inspect_empty(self) -> int:
-        """Return 0, since a container's files are not inspected before a backup is restored.
+        """Return 0 for the amount of data that a container's files lack before a restore.
 
-        Only a store is started empty before its restore, to count the tables that then lack data.
+        That is only counted for the tables of a store, which is started empty before its backup is
+        restored.
         """
         return 0
 
@@ -119,7 +120,7 @@ class FileWatch:
         return self.compare_by(Disposal)
 
     def compare_by(self, new_disposal: NewDisposal, *, now: Census | None = None) -> OwnDataCheck:
-        """Compare a container's files with those before a trial, under the given rules for harm.
+        """Compare a container's files with those before a trial, judging losses by given rules.
 
         `new_disposal` creates those rules. `now` is a listing of the container's present mounts.
         """
@@ -247,10 +248,10 @@ class FileWatch:
     def _restart(
         self, now: Census, questions: Iterable[Question], after: Aftermath
     ) -> RestartTrace:
-        """Restart a container to see which of the files in question it reads and writes.
+        """Restart a container to see which of some suspect files it reads and writes.
 
-        One that the trial has left running cannot have deleted anything at a start, and is left
-        alone.
+        A container that the trial has left running cannot have deleted anything at a start, and is
+        left alone.
         """
         if after.started < after.began:
             return RestartTrace()

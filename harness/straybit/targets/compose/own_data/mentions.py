@@ -1,4 +1,4 @@
-"""Find the files that a row names, which a restore of that row owes. This module does no I/O."""
+"""Find the files that a database row names, and that a restore must bring back. No I/O."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 MIN_NAME_LENGTH = 4
 MIN_ID_LENGTH = 16
-"""The length from which a name with a digit or mixed case is in no text by chance."""
+"""The length from which a name with a digit or mixed case cannot occur in a text by chance."""
 
 _WORD = re.compile(r"""[^\s"'<>()\[\]{}=,;:?&#|]+""")
 
@@ -40,7 +40,7 @@ def _names_of(path: str) -> set[str]:
 
 
 def _endings(path: str) -> list[str]:
-    """Return the last part of a path, and its last two parts."""
+    """Return the endings by which a database row may name a file: `b.png` and `a/b.png`, say."""
     parts = path.rsplit("/", 2)
     return [parts[-1], "/".join(parts[-2:])] if len(parts) > 1 else parts
 

@@ -69,11 +69,14 @@ class FileReader:
         return dict(zip(paths, statuses, strict=True))
 
     def watch_writes(self, paths: Collection[str]) -> None:
-        """Remember the present state of files in a container, so that `examine` sees any writes."""
+        """Start watching some files in a container, to tell later how they have been written."""
         self._agent.do(protocol.WatchFiles(list(paths)))
 
     def examine(self, text: str) -> dict[str, FileTraits]:
-        """Return how each file given to `watch_writes` was written, and whether it has `text`."""
+        """Return how each watched file in a container was written, and whether it has `text`.
+
+        The files are those given to `watch_writes`.
+        """
         return self._agent.ask(protocol.ExamineFiles(text), dict[str, FileTraits])
 
     def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:

@@ -122,9 +122,9 @@ class StatementLog:
         return reduce(Edits.plus, kinds, Edits())
 
     def find_any_edits(self, since: float) -> Edits:
-        """Return which edits SQL requests may have made to tables that they do not name.
+        """Return the kinds of edit, such as deletes, in the recorded SQL requests after `since`.
 
-        Only the requests after `since` count.
+        The result is for any table, since a request may also change tables that it does not name.
         """
         kinds = (edits for edits, at in self._sent_at.items() if at >= since and not edits.drops)
         return reduce(Edits.plus, kinds, Edits())

@@ -1,4 +1,4 @@
-"""Watch what the application of a copy asks of a store of SQL."""
+"""Watch the SQL requests that the application in a copy sends to a store."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class StoreTraffic:
         self._servers = {*store.settings.nodes, *store.settings.proxies}
         self._next_event = 0
         self.wipes_of_starts: set[SeenWipe] = set()
-        """The wipes that a service has sent during a trial in which it had started."""
+        """The statements that emptied tables, sent by a service in a trial that started it."""
 
     def _is_own(self, link: str) -> bool:
         caller, callee = link_ends(link)
@@ -107,7 +107,7 @@ class StoreWitness:
         self._routine = [wipe for wipe, count in counts.items() if count > 1]
 
     def look(self) -> ApplicationActivity:
-        """Read the latest SQL requests to a store, and return which services the trial has started.
+        """Read the latest SQL traffic to a store; return which services a trial has started.
 
         The result also says why some requests may have gone unseen.
         """
@@ -144,7 +144,10 @@ class StoreWitness:
         return self._log.find_edits(dataset)
 
     def find_any_edits(self) -> Edits:
-        """Return which edits a trial's SQL requests may have made to tables they do not name."""
+        """Return the kinds of edit, such as deletes, in all SQL requests of a trial.
+
+        The result is for any table, since a request may also change tables that it does not name.
+        """
         return self._log.find_any_edits(self._began)
 
     def read_original(self, dataset: Dataset) -> Reading:

@@ -44,9 +44,9 @@ def challenge(recording: Recording, ports: Mapping[int, Address]) -> Recording:
 def _list_challenges(
     recording: Recording, ports: Mapping[int, Address]
 ) -> Iterator[tuple[Exchange, str]]:
-    """Yield each recorded HTTP request that works without a session, with each value it sends.
+    """Yield the values to test as possible passwords, each with its recorded HTTP request.
 
-    The requests that may change data come first.
+    Only requests that work without a session count. Those that may change data come first.
     """
     accepted = (one for one in recording.exchanges if one.status < 400 and not one.is_asset)
     by_request = {(one.method, one.target): one for one in accepted}

@@ -34,14 +34,14 @@ _FLAWS_BY_PROGRESS = (
 
 @dataclass(frozen=True)
 class Attempt:
-    """One try at replaying the requests learned from a recording, with its result or its error."""
+    """One replay of a candidate for a recorded visit, with its result or its error."""
 
     candidate: Candidate
     result: Proof | ProofError
 
     @property
     def text(self) -> str:
-        """The YAML text of the file in which the learned requests would be saved."""
+        """The YAML text with which a candidate for a recorded visit would be saved."""
         return _text_of(self.candidate.visit)
 
 
@@ -52,7 +52,7 @@ def choose(
     path: Path,
     patience_s: float = PATIENCE_S,
 ) -> Attempt:
-    """Replay each candidate set of learned requests, and return the first attempt that works.
+    """Replay candidates for a recorded visit in turn, and return the first attempt that works.
 
     If none does, return the one that got furthest. `ports` lead to a copy that has not seen the
     recorded requests. `path` is the file that errors name.
@@ -72,7 +72,7 @@ def choose(
 
 
 def _attempt(candidate: Candidate, server: Address, path: Path, patience_s: float) -> Attempt:
-    """Replay one candidate set of learned requests, and adjust it to what the replay shows.
+    """Replay one candidate for a recorded visit, and adjust it to what the replay shows.
 
     The replay tells whether its writes edit a single value, and which of its other web pages stay
     the same.
@@ -98,7 +98,10 @@ def _text_of(visit: Visit) -> str:
 
 
 def _fails_like(candidate: Candidate, failed: Candidate, error: ProofError) -> bool:
-    """Return whether a set of learned requests equals a failed one, up to the failed request."""
+    """Return whether a candidate for a recorded visit would fail like one that was already tried.
+
+    That is so if both have the same requests, up to the section in which that one failed.
+    """
     if error.stop is None:
         return False
     sections = SECTIONS[: SECTIONS.index(error.stop.section) + 1]

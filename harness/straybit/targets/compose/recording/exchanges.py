@@ -15,7 +15,7 @@ _SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS", "PROPFIND", "REPORT", "SEAR
 
 
 class RecordingError(UserError):
-    """Raised when a user's browser visit cannot be recorded, or turned into requests to replay."""
+    """Raised when a user's visit cannot be recorded, or turned into requests to replay."""
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)

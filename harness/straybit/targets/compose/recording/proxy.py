@@ -108,9 +108,9 @@ class RecordingProxy:
         return f"http://localhost:{self.port}/"
 
     def stand_in(self, listener: socket.socket) -> None:
-        """Record the requests on a socket that listens in place of one of the original's ports.
+        """Record the HTTP requests that a script sends to a socket, and pass them on to the copy.
 
-        The proxy closes the socket in the end.
+        The socket listens in place of one of the original's ports. The proxy closes it in the end.
         """
         port = listener.getsockname()[1]
         self._call(self._serve(listener, partial(self._handle_as_port, port)))

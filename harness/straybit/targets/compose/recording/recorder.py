@@ -108,7 +108,7 @@ class Recorder:
             )
 
     def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
-        """Replay the candidate sets of learned requests on a new copy; return the best attempt."""
+        """Replay the candidates for a recorded visit on a new copy, and return the best attempt."""
         with self._start_copy(lambda _: None) as services:
             return choose(candidates, lead_to_copy(services), path=path)
 

@@ -1,4 +1,4 @@
-"""The stores of a compose application, and how they get along with `reset` and `state`."""
+"""The stores of a compose application, and whether they work beside `reset` and `state`."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ class ComposeData:
             announce(store.path.early_loss)
 
     def _has_workers(self, clients: Store) -> bool:
-        """Return whether the user's `write` command goes through a service that stores data late.
+        """Return whether the service behind the user's `write` stores data asynchronously.
 
         That is so if its background workers need time before the data can be read from a store.
         """
@@ -134,19 +134,19 @@ class ComposeData:
             store.adapt(())
 
     def _unused_name(self, name: str) -> str:
-        """Return a name for a store that no other store has.
+        """Return a name for the store that the user's `write` and `read` commands reach.
 
-        The records of a workload tell stores apart by their names, and the user may have called a
-        group S3.
+        No other store may have it: the records of a workload tell stores apart by their names, and
+        the user may have called a group S3.
         """
         is_taken = any(store.name == name for store in self.stores)
         return f"the commands of {name}" if is_taken else name
 
     def admit(self, store: Store) -> None:
-        """Raise TargetError if the workload cannot use a store beside the user's own commands.
+        """Raise TargetError if the workload's writes to a store clash with the user's commands.
 
-        That is so if its writes change what `state` prints, or if a `reset` that the traffic needs
-        erases them.
+        That is so if they change what `state` prints, or if a `reset` that the traffic needs erases
+        them.
         """
         if not self._is_as_learned():
             raise TargetError(
@@ -157,9 +157,9 @@ class ComposeData:
             raise TargetError(NEEDS_RESET)
 
     def _can_keep_data(self, store: Store) -> bool:
-        """Return whether the workload's data in a store can last for a whole test.
+        """Return whether the workload's data in a store is safe from `reset` for a whole test.
 
-        It can if the user's `reset` commands spare that store, or the traffic works without them.
+        It is if the user's `reset` commands spare that store, or the traffic works without them.
         """
         if not self._host.services.description.reset:
             return True

@@ -98,9 +98,10 @@ def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
 
 
 def _leave_out(host: ComposeHost, endpoints: Mapping[str, str]) -> bool:
-    """Stop testing these S3 endpoints and their servers, and return whether that worked.
+    """Exclude S3 endpoints without credentials from the tests; return whether that was possible.
 
-    Nothing changes if the description would have nothing else to test.
+    Their servers are excluded, too. Nothing changes if the description would have nothing else to
+    test.
     """
     description = host.services.description
     untested: dict[str, str] = {}

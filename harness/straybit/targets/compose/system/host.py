@@ -118,13 +118,13 @@ class ComposeHost(TargetHost):
 
     @property
     def node_names(self) -> NodeNames:
-        """The names that faults can use: all nodes, their groups, and the test as a client."""
+        """The names at which a fault can aim: all nodes, their groups, and the test itself."""
         return NodeNames(
             [*map(self.node_of, self.services.names), TEST], self.services.description.groups
         )
 
     def node_of(self, container: str) -> str:
-        """Return the node name that stands for one container alone, not for its whole service."""
+        """Return the name by which a fault aims at one container, and not at its whole service."""
         return node_of(container, list(self.services))
 
     def begin_test(self, test: PresentTest) -> None:
@@ -157,7 +157,7 @@ class ComposeHost(TargetHost):
             self.upload_links.add(link_name(service_of(caller), callee))
 
     def learn_visited_links(self) -> None:
-        """Find the links to stores that a recorded browser visit uses, by replaying it."""
+        """Find the links to stores that a recorded visit uses, by replaying it."""
 
         def visit() -> None:
             for client in self.visits.values():
@@ -172,7 +172,7 @@ class ComposeHost(TargetHost):
         self.s3_endpoints.count_servers(self.calls(), map(service_of, self.services.names))
 
     def try_uploads(self) -> list[Problem]:
-        """Probe the known servers behind each S3 endpoint, and return the failures."""
+        """Try an upload through the known servers behind each S3 endpoint; return the failures."""
         return self.s3_endpoints.probe_every_server(self.s3_endpoints.automatic)
 
     def calls(self) -> list[tuple[str, str]]:
@@ -250,9 +250,10 @@ class ComposeHost(TargetHost):
         return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
-        """Return the name under which a service or a node counts as one server.
+        """Return the server that a service or a node belongs to; a trial counts damage per server.
 
-        In a cluster, each container is a server of its own. Otherwise, a whole service is one.
+        If the nodes talk by themselves, as in a replicated database, each container is a server.
+        Otherwise, all containers of a service count as one.
         """
         container = container_of(without_port(service))
         return container if self.services.description.describes_cluster else service_of(container)

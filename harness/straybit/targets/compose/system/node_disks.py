@@ -184,7 +184,7 @@ class ContainerDisks(NodeDisks):
 
     @override
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
-        """Describe a log line or an exit after `since` that shows a full disk, or return "".
+        """Describe a node's log line or exit after `since` that shows a full disk, or return "".
 
         With `is_alone`, a line that matches one of the user's patterns in `checks` or `notices`
         counts too, unless that pattern also matches without a fault.

@@ -46,7 +46,7 @@ class NodeLogs:
         return "\n".join(self._services.application.quote_log(f"The log of {node} ends with:", id))
 
     def quote_since(self, dependent: str, since: float) -> str:
-        """Quote what a service and the callers that it calls have logged after the time `since`."""
+        """Quote the logs of a service after the time `since`, and of the callers that it calls."""
         names = self._callers.behind(container_of(dependent))
         return "\n".join(quote_logs(self._services, names, since))
 

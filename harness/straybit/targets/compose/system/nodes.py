@@ -27,10 +27,10 @@ SAMPLE_INTERVAL_S = 0.25
 
 
 def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> ComposeSystem:
-    """Return the system that trials test for a compose application.
+    """Return the object through which trials test a compose application.
 
-    It is either a cluster whose nodes talk by themselves, or services that only talk when the
-    user's traffic runs.
+    Its class depends on whether the nodes talk by themselves, as in a replicated database, or only
+    when the user's traffic runs.
     """
     if host.services.description.describes_cluster or send is None:
         return ComposeNodes(host, send, setup)
@@ -38,7 +38,7 @@ def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> 
 
 
 class ComposeNodes(ComposeSystem):
-    """A compose application under test whose nodes talk by themselves, like a database cluster.
+    """An application under test whose nodes talk without any traffic, like a replicated database.
 
     Trials wait longer for its messages, and for damage to show.
     """

@@ -104,7 +104,7 @@ class ObservedApplication(InstrumentedSystem):
 
     @override
     def find_defects(self) -> Sequence[Defect]:
-        """Return the defects found apart from trials, such as a failed start on the user's data.
+        """Return the application's defects that no trial reports, such as not starting on its data.
 
         A user who accepts an empty copy does not test the data, and gets no such defect.
         """

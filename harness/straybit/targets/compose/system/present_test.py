@@ -9,7 +9,7 @@ from straybit.chaos.trial.workloads import Workloads
 
 @dataclass(frozen=True, kw_only=True)
 class PresentTest:
-    """What an application must know about the pytest test that is using it now.
+    """What straybit's model of an application must know about the pytest test that runs now.
 
     The defaults apply before the first test.
     """
@@ -22,10 +22,10 @@ class PresentTest:
 
     @property
     def has_clients(self) -> bool:
-        """Whether the test writes data, with its own clients or through a workload."""
+        """Whether the running test writes data, with its own clients or through a workload."""
         return self.brings_clients or bool(self.workloads and self.workloads.stores_in_use)
 
     @property
     def has_data(self) -> bool:
-        """Whether the test has stored data that it may read back."""
+        """Whether the running test's workloads have stored data that they may read back."""
         return self.workloads is not None and self.workloads.has_data

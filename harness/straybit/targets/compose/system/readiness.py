@@ -72,7 +72,7 @@ class Readiness:
         return any(map(self._health.has_command, find_dead(self._services)))
 
     def await_restart(self) -> tuple[str, ...]:
-        """Wait until the nodes work after a restart of all; return any remaining problems.
+        """Wait until the nodes work after all were restarted; return any remaining problems.
 
         A node may exit while its peers are down, and is then started again.
         """

@@ -56,9 +56,10 @@ class Renewal:
         return False
 
     def _reset(self, within_s: float) -> bool | None:
-        """Run the user's `reset` and traffic; return whether the data is as in the baseline.
+        """Run the user's `reset` and traffic commands; return whether the data is normal again.
 
-        Return None if a restart of the services could help.
+        Normal is what the baseline runs showed. Return None if a restart of the services could
+        help.
         """
         if self._is_cluster and self._readiness.await_health(within_s):
             return None

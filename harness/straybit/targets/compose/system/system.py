@@ -65,7 +65,7 @@ _PLAIN_SETUP = SystemSetup()
 
 
 class ComposeSystem(ObservedApplication):
-    """A running compose application as the system that trials test.
+    """The object through which trials exercise and observe a running compose application.
 
     `send` runs the user's traffic once, and is None if there is no traffic.
     """
@@ -148,14 +148,14 @@ class ComposeSystem(ObservedApplication):
         self.tainted_baseline = self._baseline.record()
 
     def note_disturbance(self) -> None:
-        """Record that a fault has begun or ended, so the user's traffic must pass again."""
+        """Record that a fault has begun or ended; to recover, the traffic must then pass again."""
         self._runs.note_disturbance()
         self._announce_if_blind()
 
     def _announce_if_blind(self) -> None:
-        """Warn once if nothing in the description or the test could show damage.
+        """Warn once if neither the description nor the test gives straybit a way to see damage.
 
-        Only a test can tell, since its fixtures may supply what x-straybit lacks.
+        This waits for a test, since its fixtures may supply what x-straybit lacks.
         """
         description = self._services.description
         has_data = description.state or description.has_store or description.own_data
@@ -186,7 +186,7 @@ class ComposeSystem(ObservedApplication):
             self.copy_disks.release()
 
     def await_restart(self) -> Sequence[str]:
-        """Wait until the nodes work after a restart of all; return any remaining problems."""
+        """Wait until the nodes work after all were restarted; return any remaining problems."""
         self.note_disturbance()
         self.backend.s3_endpoints.forget_bucket()
         return self._readiness.await_restart()
@@ -206,7 +206,10 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """Start recording the links of more flips, to see when a receiver gets the changed data."""
+        """Start recording the links that further flips will hit in a trial.
+
+        The recording shows when a receiver gets the changed data.
+        """
         self._watch_links(flips)
         self._services.restarts.close_gaps()
 
@@ -262,7 +265,10 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """Run the user's traffic once, and return its results. It is the same for any `link`."""
+        """Run the user's traffic once, so that messages pass a link, and return its results.
+
+        The same traffic is used for any `link`.
+        """
         if not self._has_had_flips:
             # Before its first trial, a campaign cuts connections, which may make a service exit.
             if not self.backend.away():
@@ -287,9 +293,9 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def go_on(self) -> Iterator[Step]:
-        """Yield once, so that a trial compares the state with the baseline a single time.
+        """Yield one step, after which a trial checks the application's data for damage once.
 
-        Once is enough, since an application's traffic is synchronous.
+        No further check is needed, since the user's traffic only returns when its work is done.
         """
         yield None
 

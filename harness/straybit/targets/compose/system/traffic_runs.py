@@ -96,7 +96,10 @@ class TrafficRuns:
         return self._status.wrong_answers
 
     def forget(self) -> None:
-        """Assume again that the user's traffic has passed, and that no fault has come since."""
+        """Forget the results of the user's traffic so far, once the application has been repaired.
+
+        The traffic then counts as having passed, with no fault since.
+        """
         self._status = _TrafficStatus()
 
     def require_new_run(self) -> None:
@@ -104,7 +107,10 @@ class TrafficRuns:
         self._status.has_recovered = False
 
     def begin_trial(self) -> None:
-        """Reset the status of the user's traffic for a new trial, except for an unfinished run."""
+        """Start tracking the user's traffic anew for a trial, which needs a new run to pass.
+
+        What is known of an earlier run, such as that its requests may still be in flight, is kept.
+        """
         self._status = _TrafficStatus(
             is_settled=self._status.is_settled,
             is_complete=self._status.is_complete,
@@ -112,7 +118,7 @@ class TrafficRuns:
         )
 
     def note_disturbance(self) -> None:
-        """Record that a fault has begun or ended, so the user's traffic must pass again."""
+        """Record that a fault has begun or ended; to recover, the traffic must then pass again."""
         self._status.is_settled = False
         self._status.is_exact = False
         self._status.was_disturbed = True
@@ -154,7 +160,7 @@ class TrafficRuns:
         return failures
 
     def reset_and_run(self) -> list[Answer]:
-        """Run the user's traffic once, after the `reset` commands unless they would hide damage."""
+        """Run the user's `reset` commands unless they would hide damage, then the traffic once."""
         status = self._status
         # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
         needs_reset = self.has_traffic or not status.was_disturbed
@@ -173,7 +179,7 @@ class TrafficRuns:
     # -- the state ---------------------------------------------------------------------------------
 
     def golden(self) -> State:
-        """Return the application's state as it reads without damage: no lines differ anywhere."""
+        """Return the result of checking the `state` commands if no line differs from normal."""
         return {service: {} for service in self._services.baseline_states}
 
     def read_state(self) -> State:
@@ -192,7 +198,7 @@ class TrafficRuns:
         return self._state.latest if self._state.age_s < RECENT_STATE_S else self.read_state()
 
     def find_evidence(self) -> Sequence[Problem]:
-        """Return the damage in the application's state that another run of traffic could hide.
+        """Return any damage that the `state` commands show, before more traffic can overwrite it.
 
         A `state` command may fail just because a value is wrong or lost, so that counts, too.
         """
@@ -200,7 +206,7 @@ class TrafficRuns:
         return reading.failures if reading.wrong or self._status.is_complete else ()
 
     def lacks_lines(self) -> bool:
-        """Return whether a service's `state` output lacks a baseline line that may yet arrive."""
+        """Return whether the output of a `state` command lacks a usual line that may yet appear."""
         return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
 
     def is_damaged(self) -> bool:

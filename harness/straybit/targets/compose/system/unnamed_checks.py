@@ -58,8 +58,8 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
     """Suggest a pattern for `checks` from the lines that a node logged after flipped messages.
 
-    Other faults cause new lines too, so one that names no damage counts only if there were none, as
-    `is_calm` says.
+    Other faults cause new lines, too. So a line that names no damage only counts if the trial had
+    no other fault, as `is_calm` says.
     """
     before, after = host.logs.split(node, since=min(times))
     lines = []

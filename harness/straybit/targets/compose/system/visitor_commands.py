@@ -96,7 +96,7 @@ def command_pairs(
 def store_of(
     node: str, client: ApplicationClient, keeps_data_s: float | None
 ) -> tuple[Store, VisitorPair]:
-    """Present a client of the application as a store for the workload.
+    """Wrap a client of the application, such as a recorded visit, as a store for the workload.
 
     Return that store, and its only connection.
     """

@@ -129,7 +129,7 @@ class VolumeRot(FileDamage):
 
     @contextmanager
     def _naming_holders(self, data: StoredData) -> Iterator[None]:
-        """If bit rot is refused in the block, add to the error which other nodes have the data."""
+        """If the block finds no data to corrupt on a node, add to the error which nodes have it."""
         try:
             yield
         except VolumeRefusedError as error:
@@ -221,9 +221,9 @@ class VolumeRot(FileDamage):
         return unique.layout.is_queue and len(nodes) > 1 and self._host.node_of(self.node) in nodes
 
     def _why_unchecked(self, readers: set[str], written: Sequence[UniqueValues]) -> str:
-        """Return why no read through the nodes in `readers` would show a node's bit rot, or "".
+        """Return why bit rot on a node would go unseen by reads through the `readers`, or "".
 
-        A gateway counts as reading from all nodes.
+        A gateway, such as an S3 balancer, counts as reading from all nodes.
         """
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())

@@ -61,7 +61,7 @@ class LostWrites:
 
     @property
     def _row(self) -> Holder | None:
-        """The table or similar place that still has most of the writes that reads no longer show.
+        """The table or similar place that still holds most of the writes which reads cannot find.
 
         Only a place in which writes normally end up counts.
         """

@@ -16,11 +16,11 @@ from straybit_faults.visit.records import ID, NAME
 from straybit_faults.visit.templates import placeholders_in
 
 Written = Mapping[str, str]
-"""What a write leaves for the read of its id."""
+"""The values that a write returns, and that the read of its id needs."""
 
 
 class RequestError(BackendError):
-    """Raised when an HTTP request fails during the replay of a recorded browser visit."""
+    """Raised when an HTTP request fails during the replay of a recorded visit."""
 
     def __init__(self, message: str, stop: Stop) -> None:
         super().__init__(message)
@@ -50,12 +50,12 @@ class ApplicationClient(ABC):
     @property
     @abstractmethod
     def asks_for_one(self) -> bool:
-        """Whether reading from the application fetches one given id, and not a list of all."""
+        """Whether a read from the application fetches one given id, instead of listing all ids."""
 
     @property
     @abstractmethod
     def read_name(self) -> str:
-        """How error messages name the command or request that reads the data back."""
+        """The name, for error messages, of the command or request that reads a write back."""
 
     @abstractmethod
     def write(self, id: str) -> Written:
@@ -78,7 +78,7 @@ class ApplicationClient(ABC):
 
 
 class Replaying(Protocol):
-    """The interface for replaying a recorded browser visit, in this process or in the visitor."""
+    """The interface for replaying a recorded visit, in this process or in the visitor."""
 
     def log_in(self) -> None:
         """Log in to the application again, by replaying the recorded `login` requests."""
@@ -93,14 +93,14 @@ class Replaying(Protocol):
         """Read a stored id back by replaying recorded `read` requests; return the last reply."""
 
     def open_pages(self) -> list[int]:
-        """Request a recorded visit's web pages; return the index of each that new writes filled.
+        """Request a recorded visit's web pages; return the indexes of those that lost old text.
 
-        On such a page, straybit's writes have pushed the expected old text off a list.
+        Only pages count on which straybit's new writes have pushed the expected text off a list.
         """
 
 
 class VisitClient(ApplicationClient):
-    """A client that uses an application by replaying a recorded browser visit from a file.
+    """A client that uses an application by replaying a recorded visit from a file.
 
     Its errors name the line of the failed request in that file.
     """
@@ -155,12 +155,12 @@ class VisitClient(ApplicationClient):
         return isinstance(error, RequestError) and not error.stop.is_unreached
 
     def open_pages(self) -> None:
-        """Request the web pages of a recorded browser visit, and check their replies."""
+        """Request the web pages of a recorded visit, and check their replies."""
         with self._naming_lines():
             self._displaced.update(self._replayer.open_pages())
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a sentence for each web page whose old text straybit's writes have displaced.
+        """Yield a gap for each web page on which straybit's writes pushed old text off a list.
 
         Such a page of a recorded visit could not always be checked.
         """

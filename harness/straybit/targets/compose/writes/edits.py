@@ -30,7 +30,10 @@ class EditHistory:
         """Each edit that was missing when another was sent, with the rank of that other."""
 
     def send(self, key: str, *, shown: Collection[str]) -> None:
-        """Record an edit of a value just before it is sent, given what its web page now shows."""
+        """Record that the workload is about to overwrite the one value that it keeps editing.
+
+        `shown` has the edits that the value's web page shows now. Any that it lacks count as lost.
+        """
         missing = self._find_missing(shown)
         rank = self._ranks[key] = next(self._next_rank)
         self._lost |= dict.fromkeys(missing, rank)
@@ -42,7 +45,10 @@ class EditHistory:
         self._acknowledged.append(key)
 
     def is_behind(self, shown: Collection[str]) -> bool:
-        """Return whether a value's web page lacks an acknowledged edit not yet known to be lost."""
+        """Return whether the web page of an edited value lacks an edit that was acknowledged.
+
+        Edits that are already known to be lost do not count.
+        """
         return bool(self._find_missing(shown))
 
     def find_kept(self, shown: Collection[str]) -> set[str]:

@@ -59,7 +59,7 @@ class VisitorPair(KeyConnection, BatchReader):
 
     @property
     def reads_singly(self) -> bool:
-        """Whether each id needs a read of its own, as opposed to one read that lists all."""
+        """Whether each id written to the application needs its own read, as none lists all."""
         return self.client.asks_for_one
 
     @override
@@ -85,9 +85,10 @@ class VisitorPair(KeyConnection, BatchReader):
 
     @override
     def get(self, key: str) -> bytes | None:
-        """Return a key's value if reading from the application shows its id, or else None.
+        """Return the value that the workload wrote under a key, if the application still shows it.
 
-        If the read fails, the id counts as missing only if other ids can be read.
+        Otherwise return None. If the read fails, the value counts as missing only if other writes
+        can be read.
         """
         answer = self._look_for(key)
         if answer is not True and self.client.has_login:
@@ -117,7 +118,7 @@ class VisitorPair(KeyConnection, BatchReader):
         return self.client.read(value_of(key).decode(), self._written.get(key, {}))
 
     def _look_for(self, key: str) -> bool | BackendError:
-        """Read a key from the application; return whether its id shows, or the error reply.
+        """Read a write back from the application; return whether its id shows, or the error reply.
 
         Raise the error instead if the application has not answered.
         """

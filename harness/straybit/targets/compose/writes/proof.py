@@ -104,7 +104,7 @@ def prove_visit(
     via: str = "",
     patience_s: float = PATIENCE_S,
 ) -> Proof:
-    """Check that replaying a recorded browser visit reads back what it writes.
+    """Check that replaying a recorded visit reads back what it writes.
 
     The requests go from this process to the URL `via`. Raises ProofError and TargetError.
     """
@@ -385,7 +385,10 @@ class _Trial:
         return _loss(f"{share} are missing {when}, although {client.read_name} shows others")
 
     def _is_page_full(self, shown_count: int, patience_s: float) -> bool:
-        """Return whether the application lists only one page of writes, and that page is full."""
+        """Return whether new writes fail to lengthen the application's list, as on a full page.
+
+        To find out, this writes two more ids.
+        """
         self._await([self._write(), self._write()], patience_s)
         missing = self._find_missing(list(self.written))
         return len(self.written) - len(missing) <= shown_count

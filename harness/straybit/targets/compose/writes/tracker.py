@@ -136,7 +136,10 @@ class IdTracker:
     def examine(
         self, paths: Mapping[str, Sequence[str]], write: Callable[[], object], text: str
     ) -> dict[str, dict[str, FileTraits]]:
-        """Call `write`; return how it changed the given files, and whether they contain `text`."""
+        """Make one write through the application, and return how it changed each given file.
+
+        The result also says whether each file contains `text`.
+        """
         traits: dict[str, dict[str, FileTraits]] = {name: {} for name in paths}
         with ExitStack() as stack:
             readers = {}

@@ -28,7 +28,7 @@ TELLING_VISITS = 3
 def read_visits(
     application: Application, description: Description
 ) -> Iterator[tuple[str, VisitFile, Setup]]:
-    """Load the recorded browser visits that a description names. Raises TargetError.
+    """Load the recorded visits that a description names. Raises TargetError.
 
     Yield the node name of each, its file, and the settings for replaying it.
     """
@@ -49,7 +49,7 @@ def read_visits(
 
 
 def _route_to(file: VisitFile, model: Model) -> str:
-    """Return the URL at which the visitor reaches the address of a recorded browser visit.
+    """Return the URL at which the visitor reaches the address of a recorded visit.
 
     Any host name but that of a service stands for the user's machine, whose published ports the
     visitor has on its own localhost.
@@ -65,7 +65,7 @@ def _route_to(file: VisitFile, model: Model) -> str:
 def open_visits(
     services: ComposeServices, application: ContainerGroup, description: Description
 ) -> dict[str, VisitClient]:
-    """Return a client that replays each recorded browser visit from the visitor, by node name.
+    """Return a client that replays each recorded visit from the visitor, by node name.
 
     Raises TargetError.
     """
@@ -78,7 +78,7 @@ def open_visits(
 
 
 def find_reached_links(visit: Callable[[], None], proxies: ProxyServer) -> set[tuple[str, str]]:
-    """Return the caller and the callee of each link that replaying a browser visit uses.
+    """Return the caller and the callee of each link that replaying a recorded visit uses.
 
     A link counts if the proxies record traffic on it during each of several replays, and none in
     the pauses between them. Raises BackendError and ProxyError.

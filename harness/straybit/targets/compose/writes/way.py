@@ -85,7 +85,7 @@ class KeptFile(NamedTuple):
         return path == self.path or (has_log and path == f"{self.path}-wal")
 
     def contains(self, other: KeptFile) -> bool:
-        """Return whether this folder of stored writes contains the `other` file or folder."""
+        """Return whether this folder in a container contains the `other` file or folder."""
         return self != other and self.container == other.container and self.covers(other.path)
 
 
@@ -176,7 +176,7 @@ def find_kept_files(
 
 
 def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
-    """Drop the files that may be mere logs from those that store writes, and sort the rest.
+    """Filter the files in which an application keeps writes, dropping those that may be just logs.
 
     A file that only contains a write's id may be a log, unless nothing else keeps that id. The
     files that are most surely data come first.

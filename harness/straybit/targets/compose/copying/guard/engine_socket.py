@@ -114,7 +114,7 @@ class _Handler(BaseHTTPRequestHandler):
 
 @contextmanager
 def _connect(host: str) -> Iterator[socket.socket]:
-    """Yield a socket that is connected to the engine.
+    """Yield a socket that is connected to the Docker engine.
 
     For an engine that needs TCP, TLS or SSH, the docker client makes the connection.
     """

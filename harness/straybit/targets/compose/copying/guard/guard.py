@@ -62,7 +62,10 @@ class OriginalGuard:
                     self._activation.close()
 
     def close(self) -> None:
-        """Close the filtering Docker socket, and end the threads that start child processes."""
+        """Close the Docker socket that guards the original, and end this guard's threads.
+
+        Those are the threads that start child processes with the original's ports blocked.
+        """
         self._cleanup.close()
 
     def describe_ways(self) -> str:
@@ -74,7 +77,10 @@ class OriginalGuard:
 
     @cached_property
     def variables(self) -> Mapping[str, str | None]:
-        """The environment variables that point a Docker client at straybit's filtering socket."""
+        """The environment variables that send Docker clients through a filtering socket.
+
+        That socket refuses the requests that would touch the original application.
+        """
         socket = engine_socket(self._original.engine.host, interception.explain_refused_request)
         host = self._cleanup.enter_context(socket)
         return {"DOCKER_HOST": host, **dict.fromkeys(_OF_OTHER_ENGINES)}

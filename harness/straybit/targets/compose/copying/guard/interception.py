@@ -28,7 +28,10 @@ class Checks(Protocol):
 
     @property
     def variables(self) -> Mapping[str, str | None]:
-        """The environment variables that point a Docker client at straybit's filtering socket."""
+        """The environment variables that send Docker clients through a filtering socket.
+
+        That socket refuses the requests that would touch the original application.
+        """
 
     def explain_refused_request(self, request: Request, body: bytes) -> str:
         """Return why a test may not send a request to the Docker API, or an empty string."""
@@ -45,7 +48,7 @@ _active: list[Checks] = []
 
 @contextmanager
 def intercepting(checks: Checks) -> Iterator[None]:
-    """Let `checks` vet all connections, child processes and Docker requests during the block.
+    """In the block, keep connections, child processes and Docker requests off the original.
 
     This applies to all threads of the process.
     """
@@ -60,7 +63,8 @@ def intercepting(checks: Checks) -> Iterator[None]:
 def explain_refused_request(request: Request, body: bytes) -> str:
     """Return why a test may not send a request to the Docker API, or an empty string.
 
-    Every active `Checks` object is asked, since a client may outlive the one for which it was made.
+    Every active guard of an original application is asked, since a Docker client may outlive the
+    guard for which it was made.
     """
     reasons = (checks.explain_refused_request(request, body) for checks in _active[:])
     return next(filter(None, reasons), "")

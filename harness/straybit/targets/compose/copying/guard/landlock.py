@@ -41,13 +41,13 @@ class ConfinedThread:
             self.call(lambda: _confine(ports))
 
     def call(self, function: Callable[[], T]) -> T:
-        """Call a function in the thread whose TCP connections are restricted; return its result."""
+        """Call a function in a thread that cannot reach some TCP ports; return its result."""
         if os.getpid() != self._pid:  # a fork has no other thread
             return function()
         return self._thread.submit(function).result()
 
     def close(self) -> None:
-        """End the thread whose TCP connections are restricted."""
+        """End the thread that starts child processes with some TCP ports blocked."""
         self._thread.shutdown()
 
 

@@ -59,7 +59,7 @@ class OriginalPorts:
         )
 
     def is_on_host(self, host: str) -> bool:
-        """Return whether a host name or IP address means this machine or the Docker engine's."""
+        """Return whether a host name or IP address refers to this machine, or to Docker's host."""
         addresses = _resolve(host or "localhost")
         of_engine = _resolve(self.engine_host) if self.engine_host else set()
         return bool(addresses & of_engine) or any(map(_is_of_this_machine, addresses))

@@ -1,6 +1,7 @@
-"""What a view says about a copy: its state, under the original's names. This module does no I/O.
+"""What a copy's imitated Docker API answers: the copy's state, under the original's names.
 
 Each answer is built from a list of fields, so that nothing else of the engine gets into a copy.
+This module does no I/O.
 """
 
 from __future__ import annotations

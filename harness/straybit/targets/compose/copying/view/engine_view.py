@@ -1,4 +1,4 @@
-"""The container of a copy's view, and the thread that keeps it up to date."""
+"""The container that imitates the Docker API for a copy, and the thread that keeps it current."""
 
 from __future__ import annotations
 
@@ -126,9 +126,10 @@ class EngineView:
         self._cleanup.callback(_cancel, events)
 
     def _follow(self, events: Iterable[Json], agent: AgentProcess, appearance: Appearance) -> None:
-        """Forward the Docker events of a copy's containers to the imitated API that it sees.
+        """Forward Docker's events to the imitation of the Docker API that a copy's services use.
 
-        However this ends, that API is out of date from then on.
+        Only the events of the copy's own containers are passed on. However this ends, the imitation
+        is out of date from then on.
         """
         reason = "the engine has stopped reporting events"
         try:
@@ -169,7 +170,7 @@ class EngineView:
         }
 
     def find_gaps(self) -> list[Gap]:
-        """Return a gap for each service for which the copy's imitated Docker API was not enough."""
+        """Return a gap for each service that fails with a copy's imitation of the Docker API."""
         reasons = self.explain_refusals()
         if self._failure:
             outdated = f"its view of the engine has failed ({self._failure})"

@@ -1,4 +1,4 @@
-"""Which services to leave out after the view has refused them. This module does no I/O."""
+"""Which services to leave out of a copy for their refused Docker requests. This does no I/O."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from straybit.targets.compose.description.links import Model, find_links
 def choose_left_out(
     refusals: Mapping[str, str], model: Model, *, needed: Collection[str], failed: Collection[str]
 ) -> dict[str, str]:
-    """Choose the services to leave out of the next copy because their Docker requests were refused.
+    """Choose which services to omit from the next attempt to start a copy, for their use of Docker.
 
-    A service that still runs stays if it has callers, publishes a port or is a proxy for the Docker
-    socket. Without it, other services would fail through no fault of theirs.
+    Those are services whose requests the copy's read-only imitation of the Docker API has refused.
+    One that still runs stays if another service calls it, or if it publishes a port or is a proxy
+    for the Docker socket. Without it, other services would fail through no fault of theirs.
     """
     called = {link.callee for link in find_links(model)}
     services = model["services"].items()

@@ -21,18 +21,18 @@ _SOCKET_PROXIES = re.compile(r"socket-proxy([:@]|$)")
 
 
 def is_engine_socket(source: str, target: str) -> bool:
-    """Return whether a path that is mounted at `target` is named like an engine's socket."""
+    """Return whether a mounted path is named like the socket of Docker or of a similar engine."""
     stands_for_it = source.endswith(".sock") and _SOCKET_NAME.search(target)
     return bool(_SOCKET_NAME.search(source) or stands_for_it)
 
 
 def mounts_engine(mount: Model) -> bool:
-    """Return whether an entry of `volumes` is the engine's socket."""
+    """Return whether an entry of a compose service's `volumes` mounts the Docker socket."""
     return mount["type"] == "bind" and is_engine_socket(mount["source"], mount["target"])
 
 
 def socket_points(settings: Model) -> list[str]:
-    """Return each path at which a service or a hook has the engine's socket."""
+    """Return each path at which a service or its `pre_start` hooks mount the Docker socket."""
     points = [one["target"] for one in settings.get("volumes") or () if mounts_engine(one)]
     if settings.get("use_api_socket") and USUAL_SOCKET not in points:
         points.append(USUAL_SOCKET)
@@ -40,7 +40,7 @@ def socket_points(settings: Model) -> list[str]:
 
 
 def uses_engine(service: Model) -> bool:
-    """Return whether a service or one of its hooks has the engine's socket."""
+    """Return whether a service or one of its `pre_start` hooks mounts the Docker socket."""
     return any(map(socket_points, with_hooks(service)))
 
 

@@ -18,7 +18,7 @@ _ITEM = "value"
 
 
 class SqliteHome(NamedTuple):
-    """Where an SQLite file is stored, such as in a volume, and whether an update discarded that."""
+    """Where an SQLite file is stored, such as in a volume, and whether an update dropped that."""
 
     place: Place
     is_discarded: bool = False
@@ -54,7 +54,7 @@ class UpdateChecks:
         return replace(check, service=service_of(database.owner), update=update)
 
     def of_files(self, check: OwnDataCheck) -> OwnDataCheck:
-        """Mark the result of comparing a container's files as one that belongs to an update."""
+        """Mark the result of comparing a container's files as part of the test of an update."""
         return replace(check, update=UpdateCheck(accepted=self.accepted))
 
     def _check(self, store: str, is_own: Callable[[Database], bool]) -> OwnDataCheck:

@@ -44,7 +44,7 @@ class UpdateDisposal(Disposal):
             yield path, FileFate.MOVED if is_elsewhere else fate
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether a file that an update has lost or changed is harm.
+        """Decide whether a file that an application's update has lost or changed counts as harm.
 
         Return a `Question` instead if that needs a `trace` of the files that a restart uses.
         """
@@ -63,9 +63,10 @@ class UpdateDisposal(Disposal):
         return self.whereabouts.get(self.before.census.digests.get(path) or "")
 
     def _is_kept_elsewhere(self, path: str) -> bool:
-        """Return whether an update has moved a file's bytes to a place that lasts as long.
+        """Return whether an application's update has moved a file to storage that is as durable.
 
-        A file from a volume must be in one again. Without a content hash, only a rename shows.
+        A file from a volume must be in one again. Without a content hash, only a file with the same
+        name and size counts.
         """
         census = self.before.census
         if not census.digests.get(path):
@@ -81,7 +82,7 @@ class UpdateDisposal(Disposal):
         return not has_same_size or census.digests.get(path) != self.after.digests.get(path)
 
     def _rule_on_rewritten(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether it is harm that an update has overwritten a file with other bytes.
+        """Decide whether it is harm that an application's update has changed a file's content.
 
         A file that each start writes may still have lost most of its content.
         """
@@ -126,7 +127,7 @@ class UpdateDisposal(Disposal):
         return not self.before.census.digests.get(path) and super()._was_renamed(path)
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Return False, since files that vanish in an update are not assumed to be routine cleanup.
+        """Return False: files that vanish in an application's update are no routine cleanup.
 
         A migration has deleted them, unless another restart shows otherwise.
         """

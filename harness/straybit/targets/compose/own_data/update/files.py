@@ -76,9 +76,10 @@ def list_new_digests(before: Iterable[Census], after: Iterable[Census]) -> set[s
 def locate_digests(
     before: Iterable[Census], after: Iterable[Census], inventory: Inventory
 ) -> Mapping[str, Place]:
-    """Return for each file's content hash the most lasting place that has it after an update.
+    """Return where each file's content is stored after an application's update, by its hash.
 
-    A copy in a cache does not count.
+    Of several places, the most durable one counts, such as a volume. A copy in a cache does not
+    count.
     """
     places: dict[str, Place] = {}
     for census in after:

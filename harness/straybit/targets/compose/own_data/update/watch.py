@@ -47,13 +47,13 @@ MAX_BUSY_S = 60.0
 """How long a migration may keep a working application busy before its data is compared."""
 
 Censuses = Mapping[str, Census | str]
-"""The census of each container, or why it has none."""
+"""The listing of each container's files, or why it has none."""
 Study = Callable[[str, FileReader, Census], Census]
-"""A function that adds details, such as digests, to the census of a named container."""
+"""A function that adds details, such as digests, to the file listing of a named container."""
 
 
 class ApplicationFiles(Protocol):
-    """The access to an application's files that the check of an update needs.
+    """The interface through which the test of an application's update lists and compares files.
 
     `ApplicationData` implements it.
     """
@@ -96,7 +96,10 @@ class ApplicationUpdate:
         self._read_at = LIVE.now()
 
     def keep_resting(self) -> None:
-        """Read the rows and web pages again before an update; only stable ones must survive it."""
+        """Read the application's rows and web pages a second time before an update.
+
+        Only those that have not changed between the readings must survive the update.
+        """
         LIVE.pause(max(0.0, self._read_at + REST_S - LIVE.now()))
         again = visit_pages(self._services)
         self._pages = {at: text.meet(again[at]) for at, text in self._pages.items() if at in again}
@@ -195,7 +198,7 @@ class ApplicationUpdate:
     # -- experiments -------------------------------------------------------------------------------
 
     def _list_started(self) -> list[FileWatch]:
-        """Return the file comparisons of those containers that an update has started."""
+        """Return the objects that compare files, for each container that an update has started."""
         started = []
         for name, watch in self._watches.items():
             with suppress(BackendError):

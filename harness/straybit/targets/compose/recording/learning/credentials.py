@@ -51,7 +51,7 @@ class Variables:
         """The secrets of the visit, by their values."""
 
     def name(self, value: str, kind: str, origin: str) -> str:
-        """Return the environment variable for a secret of some kind, such as `PASSWORD`."""
+        """Return the environment variable that will supply a recorded password or token."""
         if value not in self.secrets:
             self.secrets[value] = Secret(self._choose_name(value, kind), value, origin)
         return self.secrets[value].variable

@@ -68,9 +68,10 @@ class Evidence:
         return self.follows_question(exchange) or self._opens_session(exchange)
 
     def follows_question(self, exchange: Exchange) -> bool:
-        """Return whether a request is the first change after a page that asks for a password.
+        """Return whether an HTTP request, such as a POST, submits a page that asked for a password.
 
-        Another try at the same address counts, too.
+        That is the first request after that page which may change data. Another try at the same
+        address counts, too.
         """
         earlier = (one for one in reversed(self._exchanges) if one.precedes(exchange))
         forms = (one for one in earlier if not one.is_asset and _INPUT.search(one.text))
@@ -114,7 +115,7 @@ class Evidence:
         return [*suspects, *self._suspects_in_path(exchange, has_others=bool(suspects))]
 
     def unseen_values(self, exchange: Exchange) -> list[Field]:
-        """Return the values of a request that may be a password, and that no reply shows."""
+        """Return the values in an HTTP request that may be a password, as no reply shows them."""
         suspects = self.suspects_in_login(exchange)
         typed = (one for one in suspects if one.place in (Place.BODY, Place.QUERY))
         unseen = (one for one in typed if not self.is_shown(one.value))
@@ -146,7 +147,10 @@ class Evidence:
     # -- no login ----------------------------------------------------------------------------------
 
     def suspects_without_login(self) -> Iterator[tuple[Exchange, Field]]:
-        """Yield the recorded values that may authenticate single requests, if there is no login."""
+        """Yield the values in recorded HTTP requests that may be API keys or passwords.
+
+        This is for a recording without a login, in which each request may authenticate itself.
+        """
         by_request = {(one.method, one.path): self.values[one] for one in self._exchanges}
         counts = Counter(value for values in by_request.values() for value in _texts_of(values))
         for exchange, values in self.values.items():

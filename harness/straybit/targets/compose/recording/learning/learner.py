@@ -38,7 +38,7 @@ _STYLES = (
 
 @dataclass(frozen=True, kw_only=True)
 class Candidate:
-    """One way to turn a recording into HTTP requests to replay, which has not been tried yet.
+    """One untried candidate for a recorded visit: a choice of recorded HTTP requests to replay.
 
     `secrets` has the values of its variables, and `stores_id_in` names the field that gets the
     workload's id. It `ignores_upload` if it sends a file, but reads something else back. It

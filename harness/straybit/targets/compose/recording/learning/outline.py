@@ -61,7 +61,7 @@ class Style:
 
 
 class Outline:
-    """Builds one candidate set of HTTP requests to replay, which ends with the recorded `read`.
+    """Builds one candidate for a recorded visit: the HTTP requests to replay, ending in a read.
 
     Raises RecordingError.
     """
@@ -98,7 +98,7 @@ class Outline:
         return {exchange for requests in self._requests.values() for exchange in requests}
 
     def visit(self) -> Visit:
-        """Assemble the chosen HTTP requests into the login, write, read and pages to replay."""
+        """Assemble the chosen HTTP requests into a recorded visit: login, write, read and pages."""
         write, read = self._list("write"), self._list("read")
         templates = (text for request in (*write, *read) for text in request.sent_templates())
         used = {one.name for text in templates for one in placeholders_in(text)}
@@ -113,7 +113,7 @@ class Outline:
         )
 
     def _list(self, section: Section) -> tuple[Request, ...]:
-        """Return the HTTP requests of one section of a replay in order, without duplicates."""
+        """Return the HTTP requests of a visit's section, such as `login`, in order, each once."""
         requests: list[Request] = []
         for exchange in sorted(self._requests[section], key=lambda one: one.began):
             take = self._takes[section, exchange]
@@ -125,7 +125,7 @@ class Outline:
     # -- requests ----------------------------------------------------------------------------------
 
     def _add(self, section: Section, exchange: Exchange) -> None:
-        """Add a recorded HTTP request to a replay, with all requests whose replies it needs."""
+        """Add a recorded HTTP request to a visit, with those that supply its tokens and ids."""
         if exchange in self._requests[section]:
             return
         translate = partial(self._translate, section, exchange)
@@ -183,7 +183,7 @@ class Outline:
         return f"{literal(user)}:{self._secret(password, 'PASSWORD', f'the password of {user}')}"
 
     def _own_basic_auth(self, login: str, origin: str) -> str:
-        """Return the template for an HTTP Basic login that only some recorded requests have.
+        """Return the placeholder for HTTP Basic credentials that only some recorded requests send.
 
         One example is a request that fetches a token.
         """
@@ -226,7 +226,10 @@ class Outline:
     def _arguments_in(
         self, section: Section, exchange: Exchange, field: Field
     ) -> Iterator[tuple[str, str]]:
-        """Yield a regex for each token among a request's RPC arguments, with its placeholder."""
+        """Find the tokens among the unnamed arguments of an HTTP request, as in XML-RPC.
+
+        Yield a regex for each, and the placeholder that replaces it in a replay.
+        """
         for part in values_in(field):
             is_inner = part != field and is_positional(part) and looks_random(part.value)
             if is_inner and (source := self._sources.find_value(exchange, part)):
@@ -256,10 +259,10 @@ class Outline:
         return placeholder(known)
 
     def _section_for(self, user: Section, source: Source) -> Section:
-        """Return which section of a replay, such as `login`, must fetch a value that `user` needs.
+        """Return the section of a visit, such as `login`, in which to fetch a token or an id.
 
-        A token belongs to a session, so a read cannot use that of a write. An id is the write's
-        own.
+        `user` is the section that needs the value. A token belongs to a session, so a read cannot
+        use that of a write. An id is the write's own.
         """
         story, exchange = self._story, source.exchange
         if user in ("login", "pages") or story.is_of_login(exchange):
@@ -275,13 +278,16 @@ class Outline:
 
 
 def _texts_of(request: Request) -> Iterator[str]:
-    """Yield the texts that a request's template would send, without its placeholders' values."""
+    """Yield the fixed texts of an HTTP request in a visit, with its placeholders blanked out."""
     for template in texts_in(to_builtins(request)):
         yield fill(template, defaultdict(lambda: "\0"))
 
 
 def _is_worth_hiding(field: Field) -> bool:
-    """Return whether a token-like field of a request is a secret, unlike `session_name`, say."""
+    """Return whether an HTTP request's field that is named like a token really holds a secret.
+
+    A field such as `session_name` does not.
+    """
     is_named = is_secret_name(field.name) or field.place in (Place.HEADER, Place.COOKIE)
     return is_named or looks_random(field.value)
 

@@ -111,7 +111,7 @@ class Passwords:
         return [one for one in logins if one.path == logins[0].path]
 
     def _find_others(self, known: set[str]) -> None:
-        """Note the values outside a login request that may be passwords.
+        """Record which values in HTTP requests other than the login may be passwords.
 
         `known` are the user's other secrets.
         """
@@ -128,7 +128,7 @@ class Passwords:
                 self._note(exchange, [one], is_certain=False)
 
     def _may_log_in(self, exchange: Exchange) -> bool:
-        """Return whether a recorded HTTP request may be a login, although nothing shows that.
+        """Return whether a recorded HTTP request may be the login, if no other one seems to be.
 
         An application can attach a login to a session that it has begun earlier.
         """
@@ -189,7 +189,7 @@ class Passwords:
         return any(form in decoded for decoded in _decodings(text) for form in forms)
 
     def refuse_leak(self, exchange: Exchange, texts: Iterable[str]) -> None:
-        """Raise RecordingError if the texts to be saved for a request still contain a password."""
+        """Raise RecordingError if a request would be saved in a visit's file with a password."""
         if any(map(self.is_revealed_by, texts)):
             raise self._refusal(exchange)
 

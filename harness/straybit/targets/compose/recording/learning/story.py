@@ -69,7 +69,7 @@ class NewWords:
 
 
 def _may_have(field: Field, word: Word) -> bool:
-    """Return whether a word in a request's field can be the one that the user has typed.
+    """Return whether a word in an HTTP request can be the text that the user typed, and no route.
 
     An ordinary word in a URL path is part of a route, unless it is the name of a file.
     """
@@ -96,9 +96,10 @@ class Story:
     # -- the login ---------------------------------------------------------------------------------
 
     def login(self, *, is_thorough: bool) -> list[Exchange]:
-        """Return the recorded requests that log in: the last with a password before the write.
+        """Return the recorded HTTP requests that log in: by default, the last with a password.
 
-        With `is_thorough`, that includes the other requests which may prepare the session.
+        Only requests before the user's write count. With `is_thorough`, the result also has the
+        other requests which may prepare the session.
         """
         if self._login is None:
             return []
@@ -139,7 +140,7 @@ class Story:
 
     @cached_property
     def usable(self) -> list[Exchange]:
-        """The recorded requests that a replay may repeat, unlike failed logins or images."""
+        """The recorded HTTP requests that a replay may repeat, so no failed logins or images."""
         return [
             one
             for one in self.exchanges
@@ -188,7 +189,7 @@ class Story:
         return is_id_name(field.name) and field not in self._sent_before
 
     def is_old_address(self, address: str) -> bool:
-        """Return whether a URL, or a prefix of one, was known before the user saved any text."""
+        """Return whether a URL, or the start of one, was recorded before the user saved data."""
         is_of_write = f"{self.mark.write.path}/".startswith(f"{address.rstrip('/')}/")
         return is_of_write or self.before.is_in_pages(address)
 
@@ -198,7 +199,7 @@ class Story:
         return {field for one in requests for field in fields_of(one)}
 
     def writes_before(self, read: Exchange, *, is_thorough: bool) -> list[Exchange]:
-        """Return the recorded requests that store the data which the reply to `read` shows."""
+        """Return the recorded HTTP requests that saved the data which a later one reads back."""
         changes = self.changes if is_thorough else self.writes
         return [one for one in changes if one.precedes(read)]
 
@@ -244,7 +245,7 @@ class Story:
     # -- other pages -------------------------------------------------------------------------------
 
     def pages(self) -> list[Exchange]:
-        """Return the last web pages that the user opened in a recording before any change."""
+        """Return the last web pages that the user opened in a recording before changing data."""
         first_change = self.changes[0] if self.changes else self.mark.write
         pages = {
             one.target: one

@@ -166,7 +166,7 @@ class TakeFinder:
         yield replace(takes[-1], match=-1)
 
     def _shape(self, text: str) -> str:
-        """Return a regex for a text of a reply, in which each word with a digit may change."""
+        """Return a regex that matches part of an HTTP reply even if its ids and numbers change."""
         names = {word: name for name, word in self._words.items()}
         words = "".join(f"{re.escape(word)}|" for word in sorted(names, key=len, reverse=True))
         parts = re.split(rf"({words}(?<![A-Za-z])[A-Za-z]*\d[A-Za-z0-9]*)", text)
@@ -181,7 +181,10 @@ class TakeFinder:
 
 
 def _is_named_by(left: str, field: Field) -> bool:
-    """Return whether the text before a value in a reply labels it as the given request field."""
+    """Return whether a value found in an HTTP reply is really that of a later request's field.
+
+    A long value is. A short one needs a fitting label, such as `id=`, in the text before it.
+    """
     if len(field.value) >= MIN_UNIQUE_LENGTH:
         return True
     name = re.sub(r"""(?:["']\s+value)?\\?["']?\s*[:=/]\s*\\?["']?$""", "", left)
