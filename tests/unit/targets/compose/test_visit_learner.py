@@ -39,6 +39,22 @@ def test_a_hidden_field_comes_from_its_form():
     )
 
 
+@pytest.mark.parametrize(
+    ("front_page", "name", "read"),
+    [("Welcome", "{{NAME}}", "{{link}}"), ("Opening hours", "Opening_hours", "/Opening_hours")],
+)
+def test_a_name_that_the_user_has_asked_for_is_new(front_page, name, read):
+    """A wiki repeats it before the page exists. One that the wiki has shown first stays."""
+    saved = {"body": "text=milk", "status": 302, "reply_headers": {"location": "/Opening_hours"}}
+    visit = first(
+        ("GET /", {"reply": front_page}),
+        ("GET /?search=Opening+hours", {"reply": '<a href="/Opening_hours">Create it</a>'}),
+        ("POST /?title=Opening_hours", saved),
+        ("GET /Opening_hours", {"reply": "milk"}),
+    ).visit
+    assert (visit.write[0].send, visit.read[0].send) == (f"POST /?title={name}", f"GET {read}")
+
+
 def test_only_the_new_id_in_a_path_is_taken():
     """The project has the same number by chance."""
     visit = first(

@@ -8,6 +8,7 @@ from urllib.parse import unquote, urlsplit
 
 from straybit.targets.compose.recording.exchanges import Exchange
 from straybit.targets.compose.recording.learning.fields import placeholder
+from straybit.targets.compose.recording.learning.seen import letters_of
 from straybit_faults.visit.records import Expect
 from straybit_faults.visit.templates import literal
 
@@ -43,16 +44,12 @@ def _generalize(path: str, new_words: Iterable[str]) -> str:
     Those have a digit, or one of the `new_words`. A URL may have such a word in another case, and
     with other characters for its spaces.
     """
-    letters = list(filter(None, map(_letters_of, new_words)))
+    letters = list(filter(None, map(letters_of, new_words)))
     segments = []
     for segment in (path or "/").split("/"):
-        has_word = any(word in _letters_of(unquote(segment)) for word in letters)
+        has_word = any(word in letters_of(unquote(segment)) for word in letters)
         segments.append("*" if has_word or re.search(r"\d", segment) else literal(segment))
     return "/".join(segments)
-
-
-def _letters_of(text: str) -> str:
-    return re.sub(r"[\W_]", "", text.lower())
 
 
 def expect_page(exchange: Exchange, passwords: Iterable[str]) -> Expect:

@@ -11,7 +11,7 @@ from straybit.targets.compose.recording.exchanges import Exchange
 from straybit.targets.compose.recording.learning.credentials import is_token
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of
 from straybit.targets.compose.recording.learning.named import NamedPasswords
-from straybit.targets.compose.recording.learning.seen import Before, has_word
+from straybit.targets.compose.recording.learning.seen import Before, has_word, letters_of
 
 MAX_WORDS_PER_FIELD = 40
 MIN_WORD_LENGTH = 4
@@ -170,3 +170,22 @@ def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
                 (is_named or is_target) and not before.is_in_pages(stem) and not stem.isdigit()
             ):
                 yield Word(stem, is_new=len(stem) >= MIN_WORD_LENGTH and not before.has(stem))
+            elif is_named and field.place is Place.QUERY and _was_asked_for(stem, before):
+                yield Word(stem, is_new=True)
+
+
+def _was_asked_for(name: str, before: Before) -> bool:
+    """Return whether the client has sent a name before any reply had it.
+
+    A wiki shows the name of a page that does not exist yet, after a search or in its empty form.
+    An address may have the name with other characters for its spaces.
+    """
+    letters = letters_of(name)
+    if len(letters) < MIN_WORD_LENGTH or letters.isdigit():
+        return False
+    for request in before.exchanges:
+        for field in fields_of(request):
+            if letters_of(field.value) == letters:
+                seen = Before(before.exchanges, request)
+                return not (seen.has(name) or seen.has(field.value))
+    return False

@@ -55,3 +55,8 @@ def has_word(document: str, text: str) -> bool:
     forms = {text, html.escape(text), json.dumps(text)[1:-1], text.replace("'", "&#39;")}
     patterns = (rf"{re.escape(form)}(?![A-Za-z0-9])" for form in forms if form in document)
     return any(re.search(pattern, document) for pattern in patterns)
+
+
+def letters_of(text: str) -> str:
+    """Return the letters and digits of a text in lower case, which an address keeps of a name."""
+    return re.sub(r"[\W_]", "", text.lower())

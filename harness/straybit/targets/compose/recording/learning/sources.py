@@ -74,7 +74,8 @@ class Sources:
         story = self._story
         segments = [one for one in fields_of(request) if one.place in (Place.PATH, Place.QUERY)]
         has_word = any(map(self._words.patterns_for, segments))
-        if story.is_before_write(request) or story.is_old_address(request.target):
+        is_old = story.is_old_address(request.target) and not has_word
+        if is_old or story.is_before_write(request):
             return None
         if not (has_word or re.search(r"\d", request.target) or request in story.mark.shown_by):
             return None
