@@ -18,7 +18,7 @@ _HEADINGS = (r"<h1\b[^<>]*>([^<>]{4,80})</h1>", r"<title>([^<>]{4,80})</title>")
 
 
 def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable[str]) -> Expect:
-    """Return what a replayed request's reply must have to count as a success like the recorded one.
+    """Return the conditions that an HTTP reply must meet in a replay, going by the recorded one.
 
     `new_words` are the texts that differ in each replay, and `sent` has those of this request by
     their names. The status says little: a refused form may get 200, and a lost session a

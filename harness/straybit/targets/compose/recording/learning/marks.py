@@ -28,7 +28,7 @@ _TYPED = _NAMING | {
 
 @dataclass(frozen=True)
 class Word:
-    """A text that occurs in recorded HTTP requests, and that a replay may replace.
+    """A text in recorded HTTP requests, such as a title, that a replay may replace by a new one.
 
     If it `is_new`, it means the same wherever it occurs. Otherwise it is an ordinary word.
     """
@@ -156,7 +156,10 @@ def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
 
 
 def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
-    """Yield the names that recorded requests gave to new things, which may have to be unique."""
+    """Yield the names of the files and items that recorded HTTP requests have created.
+
+    A replay may have to make those names unique.
+    """
     for write in writes:
         fields = fields_of(write)
         segments = [one for one in fields if one.place is Place.PATH and one.value]

@@ -1,4 +1,4 @@
-"""Tell what a client has seen from what it has made up."""
+"""Tell the values that a client has got from replies from those that it has made up."""
 
 from __future__ import annotations
 

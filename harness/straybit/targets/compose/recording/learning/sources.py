@@ -44,7 +44,10 @@ class Sources:
         self._is_thorough = is_thorough
 
     def find_value(self, request: Exchange, field: Field) -> Source | None:
-        """Return the earlier reply that gave a request's value, if that may differ in a replay."""
+        """Return the earlier HTTP reply from which a replay must take a request's token or id.
+
+        Return None if the value can stay as it was recorded.
+        """
         if not field.value or len(field.value) > MAX_VALUE_LENGTH:
             return None
         sources = self._find_all(request, field)
@@ -61,7 +64,7 @@ class Sources:
                 yield Source(exchange, take, is_token(field), is_in_header)
 
     def _is_mere_mention(self, source: Source) -> bool:
-        """Return whether an earlier reply only mentions a request's value in its page's text.
+        """Return whether a value that a request needs stands only as plain text in an earlier page.
 
         A form is then a better source. A page may go on showing an old value, such as a revision,
         but the form has the current one.
