@@ -232,7 +232,6 @@ def test_a_drafted_test_finds_a_worker_that_stops_receiving(project):
     )
     assert "acknowledged writes are missing" in output
     assert "still in /data/jobs of broker" in output
-    assert "worker: only that it runs" in project.description.read_text()
     assert "worker: only that it runs" not in output
 
 

@@ -16,12 +16,6 @@ MAX_SOURCES = 20
 """How many bind mounts are checked at most, since each check takes a container."""
 
 
-def bind_mounts_of(service: Model) -> dict[str, Model]:
-    """Return the bind mounts of a service, by their mount points."""
-    mounts = service.get("volumes") or ()
-    return {mount["target"].rstrip("/"): mount for mount in mounts if mount["type"] == "bind"}
-
-
 def list_granted_files(service: Model) -> Iterator[str]:
     """Yield the path at which a service has each of its `configs` and `secrets`."""
     for kind, folder in (("configs", "/"), ("secrets", "/run/secrets")):
