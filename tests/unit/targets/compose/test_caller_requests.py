@@ -201,7 +201,7 @@ def test_a_worker_through_which_writes_pass_is_checked():
     services = ["worker", "cron"]
     written = [("worker", "queue")]
     lines = describe_unchecked(description, services, [], only_running=services, written=written)
-    assert [line.partition(":")[0] for line in lines] == ["cron"]
+    assert list(lines) == ["cron: only that it runs is checked. Give it a `healthcheck`."]
 
 
 def test_only_connections_that_were_over_in_time_are_not_parsed():

@@ -26,7 +26,7 @@ def describe_files(check: OwnDataCheck) -> str:
     if files.hashed < files.at_rest:
         line += f": {files.hashed:,} by their bytes, and the others by their sizes"
     if not files.at_rest:
-        line = f"straybit found no files at rest in {check.store}"
+        line = f"in {check.store}, the last trial found no files at rest"
     if files.why_unread:
         line = f"in {check.store}, the last trial compared no files"
     if files.moved:
