@@ -23,7 +23,7 @@ Section = Literal["login", "write", "read", "pages"]
 SECTIONS: tuple[Section, ...] = ("login", "write", "read", "pages")
 
 _REQUEST_LINE = re.compile(r"[A-Z][A-Z-]* +(/|\{\{).*")
-_INVENTION = re.compile(r"uuid|word|seconds|milliseconds|(hex|digits) [1-9]\d?")
+_INVENTION = re.compile(r"uuid|word|time|seconds|milliseconds|(hex|digits) [1-9]\d?")
 
 
 class _Record(
@@ -134,7 +134,7 @@ class Visit(_Record, frozen=True, kw_only=True):
     Every request has the `headers`, once their values are known, and `basic_auth`,
     which is `USER:PASSWORD`.
     `invent` has the values that a client makes up for each write: `uuid`, `word`, `hex 16`,
-    `digits 9`, or the time in `seconds` or `milliseconds`.
+    `digits 9`, or the `time` of ISO 8601, or that in `seconds` or `milliseconds`.
     The last reply of `read` must show the id. `pages` must work after each fault.
 
     What `login` takes lasts for its session. What `write` takes is kept for the `read` of that id.
@@ -161,7 +161,7 @@ class Visit(_Record, frozen=True, kw_only=True):
             if not _INVENTION.fullmatch(kind):
                 raise ValueError(
                     f"`invent` must make {name} a uuid, word, hex 16, digits 9, "
-                    "seconds or milliseconds"
+                    "time, seconds or milliseconds"
                 )
 
     def requests(self, section: Section) -> tuple[Request, ...]:

@@ -148,6 +148,12 @@ async def _open_client() -> aiohttp.ClientSession:
     )
 
 
+def _format_now(kind: str) -> str:
+    if kind == "time":
+        return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    return str(int(time.time() * (1000 if kind == "milliseconds" else 1)))
+
+
 def _invent(kind: str, seed: str) -> str:
     """Apart from the time, the same seed gives the same value."""
     digest = hashlib.sha512(seed.encode())
@@ -158,8 +164,6 @@ def _invent(kind: str, seed: str) -> str:
             return digest.hexdigest()[: int(length)]
         case ["digits", length]:
             return f"1{int.from_bytes(digest.digest())}"[: int(length)]
-        case ["seconds"]:
-            return str(int(time.time()))
-        case ["milliseconds"]:
-            return str(int(time.time() * 1000))
+        case ["time" | "seconds" | "milliseconds"]:
+            return _format_now(kind)
     return f"n{digest.hexdigest()[:13]}"

@@ -91,6 +91,25 @@ def test_what_the_client_makes_up_is_invented():
     assert visit.read[0].send == "GET /notes/{{uuid}}"
 
 
+def test_only_the_current_time_is_invented():
+    """An application may drop an event that seems old, but the user has chosen the other time."""
+    event = {"text": "milk", "at": "2027-01-10T02:49:36.5+01:00", "due": "2027-02-01T00:00:00Z"}
+    date = {"date": "Sun, 10 Jan 2027 01:49:37 GMT"}
+    visit = first(*note(body=event, reply_headers=date)).visit
+    assert visit.invent == {"time": "time"}
+    assert visit.write[0].json == {**event, "text": "{{ID}}", "at": "{{time}}"}
+
+
+def test_polling_is_no_part_of_the_write():
+    """The search is a POST, which has found nothing at first."""
+    visit = first(
+        ("POST /events", {"body": {"text": "milk"}, "status": 204}),
+        ("POST /search", {"body": {"for": "milk"}, "reply": []}),
+        ("POST /search", {"body": {"for": "milk"}, "reply": ["milk"]}),
+    ).visit
+    assert [one.send for one in (*visit.write, *visit.read)] == ["POST /events", "POST /search"]
+
+
 def test_the_cleanup_of_a_test_is_left_out():
     """It comes after the last reply that shows the word."""
     visit = first(*note(), ("DELETE /notes/7", {}), ("GET /notes", {"reply": "[]"})).visit

@@ -5,7 +5,10 @@ from __future__ import annotations
 import html
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from datetime import datetime, timedelta
+from email.utils import parsedate_to_datetime
 from functools import cached_property
 
 from straybit.targets.compose.recording.exchanges import Exchange
@@ -17,6 +20,18 @@ MADE_UP = re.compile(
     r"(?![A-Za-z0-9])",
     re.IGNORECASE,
 )
+MAX_CLOCK_SKEW = timedelta(minutes=5)
+
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)")
+
+
+def find_current_times(text: str, exchange: Exchange) -> Iterator[str]:
+    """Yield the times of ISO 8601 in a request's text that agree with the `Date` of its reply."""
+    for written in _TIME.findall(text):
+        with suppress(ValueError, TypeError):
+            answered_at = parsedate_to_datetime(exchange.reply_header("date"))
+            if abs(datetime.fromisoformat(written) - answered_at) <= MAX_CLOCK_SKEW:
+                yield written
 
 
 class Before:

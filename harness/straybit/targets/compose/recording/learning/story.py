@@ -16,7 +16,7 @@ from straybit.targets.compose.recording.learning.credentials import (
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of, placeholder
 from straybit.targets.compose.recording.learning.marks import Mark, Word, find_names
 from straybit.targets.compose.recording.learning.passwords import Passwords
-from straybit.targets.compose.recording.learning.seen import MADE_UP, Before
+from straybit.targets.compose.recording.learning.seen import MADE_UP, Before, find_current_times
 from straybit.targets.compose.recording.learning.takes import (
     MIN_UNIQUE_LENGTH,
     TakeFinder,
@@ -199,9 +199,14 @@ class Story:
         return {field for one in requests for field in fields_of(one)}
 
     def writes_before(self, read: Exchange, *, is_thorough: bool) -> list[Exchange]:
-        """Return the recorded HTTP requests that saved the data which a later one reads back."""
+        """Return the recorded HTTP requests that saved the data which a later one reads back.
+
+        A read may be a POST that the client has repeated until the data showed. If that counted
+        as a part of the write, its failure would withdraw the application's acknowledgement.
+        """
         changes = self.changes if is_thorough else self.writes
-        return [one for one in changes if one.precedes(read)]
+        earlier = (one for one in changes if one.precedes(read))
+        return [one for one in earlier if one is self.mark.write or not _is_repeated_by(one, read)]
 
     def new_words(self, *, renames: bool) -> NewWords:
         """Return the recorded texts that each replay must make anew.
@@ -241,6 +246,9 @@ class Story:
                 kind = f"hex {len(found[0])}" if found["hex"] else str(found.lastgroup)
                 if not before.has(found[0]):
                     yield Word(found[0], is_new=True), kind
+            for time in find_current_times(field.value, request):
+                if not before.has(time):
+                    yield Word(time, is_new=True), "time"
 
     # -- other pages -------------------------------------------------------------------------------
 
@@ -253,6 +261,10 @@ class Story:
             if one.precedes(first_change) and not self.is_of_login(one) and _is_plain_page(one)
         }
         return list(pages.values())[-MAX_PAGES:]
+
+
+def _is_repeated_by(first: Exchange, later: Exchange) -> bool:
+    return (first.method, first.target, first.body) == (later.method, later.target, later.body)
 
 
 def _is_plain_page(exchange: Exchange) -> bool:
