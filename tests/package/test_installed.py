@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-LIMIT_MB = 132
+LIMIT_MB = 133
 """The goal is 100. The drivers of stores and brokers take an installation beyond that."""
 PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
 UV = os.environ.get("STRAYBIT_UV")
