@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from playwright.sync_api import FilePayload, Page
 
 OUTPUTS = ROOT / "straybit-out/visits"
-TIMEOUT_MS = 30_000
+TIMEOUT_MS = 60_000
 MINUTES: FilePayload = {
     "name": "minutes.txt",
     "mimeType": "text/plain",
@@ -30,12 +30,6 @@ def log_in(page: Page, user_field: str, user: str) -> None:
     page.fill("input[type=password]", PASSWORD)
     with page.expect_navigation():
         page.keyboard.press("Enter")
-
-
-def download(page: Page, link: str) -> None:
-    with page.expect_download() as started:
-        page.click(link)
-    started.value.path()
 
 
 # -- Gitea -----------------------------------------------------------------------------------------
@@ -96,34 +90,6 @@ def mediawiki_upload(page: Page, _: str) -> None:
     page.wait_for_selector("text=Lisbon")
 
 
-# -- Node-RED --------------------------------------------------------------------------------------
-
-
-def node_red_flow(page: Page, word: str) -> None:
-    for question in ("button:has-text('No, do not enable')", ".red-ui-tourGuide-popover .fa-times"):
-        page.add_locator_handler(page.locator(question), lambda button: button.click())
-    page.dblclick(".red-ui-tab-label")
-    page.fill("#node-input-name", f"Garden {word}")
-    page.click("#node-dialog-ok")
-    page.click("#red-ui-header-button-deploy:not(.disabled)")
-    page.wait_for_selector("text=Successfully deployed")
-    page.reload()
-    page.wait_for_selector(f"text={word}")
-
-
-# -- Prefect ---------------------------------------------------------------------------------------
-
-
-def prefect_variable(page: Page, word: str) -> None:
-    page.click("a[href$='/variables']")
-    page.click("button:has-text('Add Variable')")
-    dialog = page.get_by_role("dialog")
-    dialog.locator("input").first.fill("office")
-    dialog.locator("textarea, [contenteditable=true]").first.fill(f'"{word}"')
-    dialog.get_by_role("button", name="Create").click()
-    page.wait_for_selector(f"td >> text={word}")
-
-
 # -- Redmine ---------------------------------------------------------------------------------------
 
 
@@ -164,15 +130,12 @@ def open_dashboard(page: Page) -> None:
     log_in(page, "#user_login", "tester")
 
 
-def wordpress_post(page: Page, word: str) -> None:
+def wordpress_comment(page: Page, word: str) -> None:
     open_dashboard(page)
-    page.click("#wp-admin-bar-new-content > a")
-    page.click(".edit-post-welcome-guide button[aria-label^=Close]")
-    page.fill(".editor-post-title", f"A week in {word}")
-    page.click(".editor-post-publish-panel__toggle")
-    page.click(".editor-post-publish-panel .editor-post-publish-button")
-    page.click(".post-publish-panel__postpublish-buttons >> text=View Post")
-    page.wait_for_selector(f".wp-site-blocks >> text={word}")
+    page.click("#latest-comments .comment-meta a:text('Hello world!')")
+    page.fill("#comment", f"Greetings from {word}")
+    page.click("#submit")
+    page.wait_for_selector(f"p:has-text('{word}')")
 
 
 def wordpress_upload(page: Page, _: str) -> None:
@@ -189,11 +152,10 @@ def wordpress_upload(page: Page, _: str) -> None:
 STEPS: dict[str, dict[str, Callable[[Page, str], None]]] = {
     "gitea": {"issue": gitea_issue, "commit": gitea_commit},
     "mediawiki": {"page": mediawiki_page, "upload": mediawiki_upload},
-    "node-red": {"flow": node_red_flow},
-    "prefect": {"variable": prefect_variable},
     "redmine": {"issue": redmine_issue, "upload": redmine_upload},
-    "wordpress": {"post": wordpress_post, "upload": wordpress_upload},
+    "wordpress": {"comment": wordpress_comment, "upload": wordpress_upload},
 }
+"""Node-RED has none, since its editor sends all flows, which would replace a copy's old data."""
 
 
 def main() -> None:
