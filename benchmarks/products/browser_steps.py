@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from product import PASSWORD, ROOT
+from tenacity import retry, stop_after_delay, wait_fixed
 
 if TYPE_CHECKING:
     from playwright.sync_api import FilePayload, Page
@@ -65,7 +66,16 @@ def gitea_commit(page: Page, _: str) -> None:
 # -- MediaWiki -------------------------------------------------------------------------------------
 
 
+@retry(stop=stop_after_delay(TIMEOUT_MS / 1000), wait=wait_fixed(1), reraise=True)
+def reload_until_visible(page: Page, selector: str) -> None:
+    """A copy may serve an error page while its database starts."""
+    if not page.is_visible(selector):
+        page.reload()
+        raise TimeoutError(f"The page lacks {selector}.")
+
+
 def enter_wiki(page: Page) -> None:
+    reload_until_visible(page, "#pt-login a")
     page.click("#pt-login a")
     log_in(page, "[name=wpName]", "Tester")
 
@@ -159,7 +169,7 @@ STEPS: dict[str, dict[str, Callable[[Page, str], None]]] = {
 
 
 def main() -> None:
-    from playwright.sync_api import Error, sync_playwright  # noqa: PLC0415 - tests only need STEPS
+    from playwright.sync_api import sync_playwright  # noqa: PLC0415 - tests only need STEPS
 
     name, kind, profile, *options, start_page = sys.argv[1:]
     with sync_playwright() as playwright:
@@ -174,7 +184,7 @@ def main() -> None:
             page.goto(page.inner_text("a"))
             STEPS[name][kind](page, word)
             page.wait_for_load_state()
-        except Error:
+        except Exception:
             (OUTPUTS / name / f"{kind}.html").write_text(
                 f"{traceback.format_exc()}{page.content()}"
             )
