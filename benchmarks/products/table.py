@@ -41,12 +41,12 @@ Run = Sequence[SuiteTest]
 
 
 def column_of(test: SuiteTest) -> str | None:
-    """Only a skipped test may lack a column, such as that of an update that nobody has pulled."""
+    """A test of the next update has none: it passes here, since there is nothing to update."""
     name = test.id.rpartition("::")[2]
     for column, beginnings in FAULTS.items():
         if name.startswith(beginnings):
             return column
-    if test.status == SKIPPED:
+    if name.startswith("test_the_next_update"):
         return None
     raise ValueError(f"The table has no column for {name}.")
 

@@ -52,9 +52,9 @@ def test_a_test_without_a_column_is_refused(table):
         table.describe_cell(REBOOT, [[SuiteTest(id="test_chaos.py::test_new", status="failed")]])
 
 
-def test_a_skipped_test_needs_no_column(table):
+def test_the_next_update_needs_no_column(table):
     """Each suite has the tests of the next update, and no product has an update."""
-    update = SuiteTest(id="test_chaos.py::test_the_next_update_keeps_the_data", status="skipped")
+    update = SuiteTest(id="test_chaos.py::test_the_next_update_keeps_the_data", status="passed")
     assert table.describe_cell(REBOOT, [[reboot("passed"), update]]) == "passed"
 
 
