@@ -90,16 +90,6 @@ def mediawiki_page(page: Page, word: str) -> None:
     page.wait_for_selector(f".mw-parser-output >> text={word}")
 
 
-def mediawiki_upload(page: Page, _: str) -> None:
-    enter_wiki(page)
-    page.click("#t-upload a")
-    page.wait_for_load_state("networkidle")
-    page.set_input_files("#wpUploadFile", MINUTES)
-    page.click("[name=wpUpload]")
-    page.click(".fullMedia a")
-    page.wait_for_selector("text=Lisbon")
-
-
 # -- Redmine ---------------------------------------------------------------------------------------
 
 
@@ -119,18 +109,6 @@ def redmine_issue(page: Page, word: str) -> None:
     page.wait_for_selector("#flash_notice")
 
 
-def redmine_upload(page: Page, _: str) -> None:
-    open_project(page)
-    page.click("#main-menu a.files")
-    page.click("#content a.icon-add")
-    page.wait_for_load_state()
-    with page.expect_response("**/uploads.js*"):
-        page.set_input_files("input[type=file]", MINUTES)
-    page.click("#content [name=commit]")
-    page.click("a:text('minutes.txt')")
-    page.wait_for_selector("text=Lisbon")
-
-
 # -- WordPress -------------------------------------------------------------------------------------
 
 
@@ -138,14 +116,6 @@ def open_dashboard(page: Page) -> None:
     page.goto(f"{page.url}wp-admin/index.php")
     page.wait_for_selector("#user_login:focus")
     log_in(page, "#user_login", "tester")
-
-
-def wordpress_comment(page: Page, word: str) -> None:
-    open_dashboard(page)
-    page.click("#latest-comments .comment-meta a:text('Hello world!')")
-    page.fill("#comment", f"Greetings from {word}")
-    page.click("#submit")
-    page.wait_for_selector(f"p:has-text('{word}')")
 
 
 def wordpress_upload(page: Page, _: str) -> None:
@@ -161,9 +131,9 @@ def wordpress_upload(page: Page, _: str) -> None:
 
 STEPS: dict[str, dict[str, Callable[[Page, str], None]]] = {
     "gitea": {"issue": gitea_issue, "commit": gitea_commit},
-    "mediawiki": {"page": mediawiki_page, "upload": mediawiki_upload},
-    "redmine": {"issue": redmine_issue, "upload": redmine_upload},
-    "wordpress": {"comment": wordpress_comment, "upload": wordpress_upload},
+    "mediawiki": {"page": mediawiki_page},
+    "redmine": {"issue": redmine_issue},
+    "wordpress": {"upload": wordpress_upload},
 }
 """Node-RED has none, since its editor sends all flows, which would replace a copy's old data."""
 
