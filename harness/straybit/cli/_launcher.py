@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import sys
 from contextlib import suppress
@@ -9,16 +10,23 @@ from pathlib import Path
 
 import psutil
 
+from straybit.quoting.patterns import MASK
+
 PROGRAM = "straybit"
+
+_LOGIN_IN_URL = re.compile(r"(https?://)[^/\s]+@", re.IGNORECASE)
 
 
 def find_launcher() -> list[str]:
-    """Return the words that start this same straybit in the user's shell."""
+    """Return the words that start this same straybit in the user's shell.
+
+    They go into reports, so the login in a URL is masked. Even a name alone may be a token.
+    """
     program, *arguments = sys.argv
     if Path(program).name != PROGRAM:
         return [PROGRAM]
     if words := _find_uv(arguments):
-        return words
+        return [_LOGIN_IN_URL.sub(rf"\1{MASK}@", word) for word in words]
     on_path = shutil.which(PROGRAM)
     return [PROGRAM if on_path and Path(on_path).samefile(program) else program]
 
