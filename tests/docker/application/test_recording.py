@@ -13,6 +13,8 @@ from small_applications import python
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 WITH_PAGES = """
+import itertools, os
+REQUESTS = itertools.count()
 class Pages(Handler):
     def log_message(self, *_):
         print("request", self.path)
@@ -25,7 +27,11 @@ class Pages(Handler):
         elif self.path == "/":
             text = '<form method=post action=/uploads enctype=multipart/form-data><input type=file name=f><button>'
         super().reply(status, text, headers)
-    do_GET = do_POST = Handler.answer
+    def answer_once_ready(self):
+        if next(REQUESTS) < int(os.environ.get("FAILS_AT_FIRST", 0)) and self.path != "/witness":
+            return self.reply(503, "The database is starting.")
+        self.answer()
+    do_GET = do_POST = answer_once_ready
 app = Notebook(("", 8000))
 app.RequestHandlerClass = Pages
 app.serve_forever()
@@ -67,13 +73,19 @@ with sync_playwright() as playwright:
 
 
 @pytest.fixture
-def port(project):
+def environment():
+    return {}
+
+
+@pytest.fixture
+def port(project, environment):
     """The published port of a running application, which has a description."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     library = Path(notebook.__file__).read_text().partition("if __name__")[0]
     source = f"{library}ADDRESS = 'http://localhost:{port}'{WITH_PAGES}".replace("$", "$$")
-    project.write({"web": python(source, ports=[f"127.0.0.1:{port}:8000"])}, networks={})
+    web = python(source, ports=[f"127.0.0.1:{port}:8000"], environment=environment)
+    project.write({"web": web}, networks={})
     project.description.parent.mkdir()
     project.description.write_text("x-straybit-for: ../compose.yaml\nx-straybit:\n  copy: true\n")
     project.run("docker compose up --detach")
@@ -108,3 +120,12 @@ def test_a_browser_reaches_only_the_copy(project, port):
     person.chmod(0o755)
     output = project.run(f"straybit record --browser={person} </dev/null")
     assert "content: '{{ID}}'" in assert_kept(project, output)
+
+
+@pytest.mark.parametrize("environment", [{"FAILS_AT_FIRST": "20"}])
+def test_a_copy_is_only_used_once_its_pages_answer(project, port):
+    """It listens at once, but its first replies are errors."""
+    with project.description.open("a") as description:
+        description.write("  callers: {web: {get: 8000/login}}\n")
+    (project.folder / "use.py").write_text(SCRIPT.format(port=port, password=notebook.PASSWORD))
+    assert_kept(project, project.run("straybit record -- python use.py"))

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 
 from straybit.backends import BackendError
-from straybit.backends.containers.containers import service_of
 from straybit.chaos.errors import TargetError
 from straybit.quoting import gate
-from straybit.targets.compose.callers.pages import PageClient
 from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.callers.serving import await_pages
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.copying.addresses import setting
@@ -18,7 +17,6 @@ from straybit.waiting import waiting_for
 
 VARIABLE = "PREPARED"
 TIMEOUT_S = 300.0
-VISITS = 3
 MAX_OUTPUT_BYTES = 32 * 1024
 """How much `prepare` may print. Each later command gets its output as a variable."""
 
@@ -32,7 +30,7 @@ def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator
     """
     if commands:
         await_servers(services, services.start_timeout_s)
-        _visit_pages(services)
+        await_pages(services, 0.0)  # a page may fail until the commands have run
     outputs: list[str] = []
     for name, text in commands.items():
         outputs.append(_run(services, name, text))
@@ -45,19 +43,6 @@ def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator
         services.variables = {VARIABLE: output}
     with setting(services.variables):
         yield
-
-
-def _visit_pages(services: ComposeServices) -> None:
-    """Request each caller's web pages a few times, so that it renews its pooled connections.
-
-    Attaching straybit's proxy has closed those, and the next request on each may fail.
-    """
-    client = PageClient(services)
-    for name in services.names:
-        caller = services.description.callers.get(service_of(name))
-        for page in [*caller.pages] * VISITS if caller and not caller.optional else ():
-            with suppress(OSError):
-                client.get(name, page)
 
 
 def _run(services: ComposeServices, name: str, text: str) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from straybit.targets.compose.callers.ports import await_servers
+from straybit.targets.compose.callers.serving import await_pages
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying.preparation import prepared
@@ -18,7 +19,7 @@ from straybit.targets.compose.session import Say, behind_proxies
 def start_plain_copy(
     application: Application, description: Description, *, copies: CopyStarters, say: Say
 ) -> Iterator[ComposeServices]:
-    """Start a copy that gets no faults, and yield it once its servers listen.
+    """Start a copy that gets no faults, and yield it once its web pages answer.
 
     The user's `prepare` commands have run by then. Raises BackendError and TargetError.
     """
@@ -32,6 +33,10 @@ def start_plain_copy(
         copies=copies,
     ) as session:
         services = session.services
-        await_servers(services, services.start_timeout_s)
+        timeout_s = services.start_timeout_s
+        for name in await_servers(services, timeout_s):
+            say(f"After {timeout_s:g} s, {name} does not listen yet in the copy.")
+        if failures := await_pages(services, timeout_s):
+            say(f"After {timeout_s:g} s, the copy is not ready: {failures[0]}.")
         with prepared(services, description.commands["prepare"]):
             yield services
