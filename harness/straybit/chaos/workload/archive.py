@@ -41,7 +41,10 @@ class Archive:
         return bool(self._unread)
 
     def add(self, writes: Sequence[Operation], dice: random.Random) -> None:
-        """Archive the writes of a finished storm round, which must be all writes of their keys."""
+        """Archive the writes of a finished storm round, so that later rounds can check them again.
+
+        For each key, `writes` must have every write that the key got.
+        """
         by_key = defaultdict(list)
         for write in writes:
             by_key[write.key].append(write)

@@ -27,7 +27,7 @@ class Capability(Workload):
 
 
 class ValueWriter(Capability):
-    """A workload whose written `values` can be the target of a flip or of bit rot."""
+    """A workload that writes unique values, which a fault such as a flip or bit rot can damage."""
 
     values: UniqueValues
 
@@ -63,7 +63,7 @@ class Rusher(Capability):
 
 
 class SurvivorWatcher(Capability):
-    """A workload that can check for a failover when a node refuses a damaged file."""
+    """A workload that can tell whether a store still works after bit rot took a node down."""
 
     @abstractmethod
     def watch_survivors(self, down: Collection[str]) -> Callable[[], bool]:
@@ -76,7 +76,10 @@ class TrafficProbe(Capability):
     @property
     @abstractmethod
     def is_probe(self) -> bool:
-        """Whether the workload's background requests reveal more than the system's own probes."""
+        """Whether the workload's background requests also serve as a probe of the store's health.
+
+        They do not if the system's own probes already send the same kind of write.
+        """
 
     @abstractmethod
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[Problem]:
@@ -87,15 +90,16 @@ class TrafficProbe(Capability):
 
     @abstractmethod
     def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
-        """Return the kinds of background request that must succeed for a recovery to count.
+        """Return the kinds of workload request, such as writes, that must work again after a fault.
 
-        Each kind comes with the nodes that must take it. If `is_whole` is false, a node may lack
-        its peers, so a success through any one node is enough.
+        Each kind comes with the nodes that must accept it.
+        If `is_whole` is false, a node may lack its peers,
+        so a success through any one node is enough.
         """
 
 
 class SpotChecker(Capability):
-    """A workload that can check its data at other times than a trial's final read-back."""
+    """A workload that can look for lost or lagging writes during a trial, or between trials."""
 
     @abstractmethod
     def find_lag(self, fault_at: float, *, since: float) -> Iterable[Problem]:
@@ -113,10 +117,7 @@ class SpotChecker(Capability):
         """Read the workload's data outside a trial, and describe harm that no trial has found."""
 
     def is_gone(self) -> bool:
-        """Return whether every node says that the place of the workload's data no longer exists.
-
-        An example is a broker's topic.
-        """
+        """Return whether every node says that the workload's topic, or the like, does not exist."""
         return False
 
     def is_lost_everywhere(self, before: float) -> bool:

@@ -29,7 +29,7 @@ _REHEARSALS: dict[WorkloadType, type[Rehearsal]] = {
 
 
 def names_in(choice: WorkloadChoice) -> tuple[str, ...]:
-    """Return the names of the workloads that a trial has asked for."""
+    """Return the names of the optional workloads that a test has requested for its trial."""
     if choice is None:
         return ()
     is_one = isinstance(choice, str) or not isinstance(choice, Sequence)
@@ -42,6 +42,9 @@ def usual_workloads(store: Store) -> list[WorkloadType]:
 
 
 def rehearsal_for(store: Store, clock: WorkloadClock) -> Rehearsal:
-    """Return a `Rehearsal`, which tests without faults that a store's default workload works."""
+    """Return an object that tries out a store with a few writes and reads, before any fault.
+
+    It writes the same kind of data as the store's default workload: keys or messages.
+    """
     workload = usual_workloads(store)[0]
     return _REHEARSALS[workload](store, clock)

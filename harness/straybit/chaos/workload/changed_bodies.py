@@ -10,7 +10,7 @@ from straybit_faults.flip import Flip, ToxicAim
 from straybit_faults.wire import Direction
 
 S3_UPLOAD = "PUT /*/*"
-"""The identity of a request that uploads an object."""
+"""The pattern with which a flip selects the requests that upload an S3 object."""
 S3_DOWNLOAD = "GET /*/*"
 MIN_RATE = 0.0001
 """The lowest share of uploads that a faulty balancer may change.
@@ -27,9 +27,9 @@ class ChangedBodies(msgspec.Struct, frozen=True):
 
 
 def find_changed_bodies(flips: Iterable[Flip], direction: Direction) -> ChangedBodies:
-    """Find, among a trial's flips, those that corrupt S3 bodies as a faulty balancer would.
+    """Return the links on which a trial's flips simulate a balancer that corrupts S3 bodies.
 
-    A command that replays the trial lists only its flips, so they must be recognized from those.
+    A command that replays the trial lists only the flips, and does not name the balancer.
     """
     expected = {"message": "request", "identity": S3_UPLOAD, "field": "body"}
     if direction is Direction.DOWN:

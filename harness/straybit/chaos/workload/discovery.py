@@ -55,9 +55,10 @@ def find_object_store(endpoints: S3Endpoints, clock: WorkloadClock) -> list[Stor
 
 
 def _is_complete(store: Store) -> bool:
-    """Return whether a store's own nodes can read what is written through them.
+    """Return whether a store has both nodes that accept writes and nodes that serve reads.
 
-    If not, some of its writes could only be read through another store's nodes.
+    This must hold for each way to use its keys, unless it has neither kind of node for that way.
+    Otherwise, some of its writes could only be read through another store's nodes.
     """
     paths = (store.path, store.application_path)
     return all(bool(path.writers) == bool(path.readers) for path in paths)

@@ -1,4 +1,4 @@
-"""The uploads of one trial on a user's system."""
+"""Plan the S3 uploads that one trial sends to a user's system."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def plan_uploads(
     checksum: str,
     flips: Sequence[Flip] = (),
 ) -> str:
-    """Add S3 uploads through a service to a trial's traffic, so that its flips can hit them.
+    """Plan the S3 uploads that a trial sends to a service, to give its flips messages to hit.
 
     If there are flips, first try each kind of upload without a fault, and return what went wrong.
     """

@@ -74,9 +74,10 @@ MAX_REJECTIONS = 10_000
 
 
 class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
-    """A service that speaks S3 at `url`, which leads through straybit's proxy for `link`.
+    """An S3 service under test, with the URL and the credentials for reaching it.
 
-    If `uploads` is false, straybit only uses it when a test asks for that.
+    The `url` leads through straybit's proxy for `link`.
+    If `uploads` is false, straybit only uses the service when a test asks for that.
     The class `S3` documents `keys` and `verifies`.
     """
 
@@ -233,9 +234,10 @@ class S3Endpoints:
             return find_failures({service: probe(service) for service in services})
 
     def servers_in_turn(self, services: Collection[str]) -> int:
-        """Return how many requests to one S3 endpoint it takes to reach each server behind it.
+        """Return how many requests each S3 endpoint needs so that they reach all servers behind it.
 
-        This assumes that each of the other given endpoints gets its own requests.
+        This assumes that a balancer uses the servers in turn,
+        and that each of the other given endpoints gets its own requests.
         """
         return max(1, self.server_count - (len(services) - 1))
 
@@ -276,7 +278,7 @@ class S3Endpoints:
         self._with_bucket.clear()
 
     def key_space(self, service: str, checksum: str, *, prefix: str, seed: int) -> KeySpace:
-        """Return a `KeySpace` with new object keys, and the clients to upload them to a service.
+        """Return a fresh prefix of S3 object keys for a trial, with the clients that upload there.
 
         A probe must have created the bucket.
         """
@@ -296,7 +298,10 @@ class S3Endpoints:
         )
 
     def rehearsal(self, service: str, checksum: str) -> KeySpace:
-        """Return separate S3 object keys and connections, to try uploads without a fault."""
+        """Return S3 object keys and a client for uploads that check a service before any fault.
+
+        They share no key and no connection with the uploads of a trial.
+        """
         s3 = self._shared_client(service, checksum, is_aside=True)
         prefix = f"unchanged-{next(self._rehearsals)}"
         return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
@@ -306,7 +311,7 @@ class S3Endpoints:
         return self._shared_client(service, "md5", is_aside=True)
 
     def send_baseline(self, count: int) -> None:
-        """Upload S3 objects without a fault, to see where they go and what servers log.
+        """Upload S3 objects without a fault, to learn the normal traffic and server log output.
 
         This reaches `count` servers behind a balancer that rotates by request or by connection.
         """
@@ -316,7 +321,10 @@ class S3Endpoints:
                 traffic.send(transfer, TrialStage.BASELINE)
 
     def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
-        """Ask every S3 server for the given objects, and stop at the first reply other than 404."""
+        """Check whether any S3 server has stored one of the given objects, and log each reply.
+
+        This stops at the first reply other than 404.
+        """
         for path, service, _ in itertools.product(paths, self.by_service, range(self.server_count)):
             bucket, _slash, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
             s3 = self.plain_client(service)
@@ -325,7 +333,10 @@ class S3Endpoints:
                 return  # one upload without a verdict decides the trial
 
     def late_uploads_for_s(self) -> float:
-        """Return for how many more seconds S3 may still store a probe's timed-out upload."""
+        """Return how many more seconds an S3 server may need to finish uploads that timed out.
+
+        Only the uploads of probes count.
+        """
         given_up_at = [
             probe.ended
             for probe in self.probe_log.operations()

@@ -44,7 +44,7 @@ class UploadKind(StrEnum):
 
 @dataclass(eq=False)
 class KeySpace:
-    """The S3 object keys under one `prefix` of a bucket, and the `clients` that reach them.
+    """Generates the keys and bodies of a trial's S3 objects, and holds the clients to send them.
 
     `clients` maps each link to its client.
     `prefix` must be used only once in the life of the bucket.
@@ -71,7 +71,7 @@ class KeySpace:
 
     @property
     def link(self) -> str:
-        """The link through which these S3 objects are sent by default: the first client's."""
+        """The link on which a trial's S3 requests are sent, unless a request names another one."""
         return next(iter(self.clients))
 
     def new_key(self) -> str:
@@ -86,8 +86,9 @@ class KeySpace:
 
 @dataclass(frozen=True)
 class Transfer:
-    """One planned S3 request: an upload of some `kind`, or a download if that is None.
+    """One planned upload or download of an S3 object.
 
+    `kind` is the kind of upload, or None for a download.
     `link` defaults to that of the first client in the `KeySpace`.
     """
 
@@ -134,10 +135,10 @@ def every_kind(space: KeySpace, server_count: int) -> Iterator[Transfer]:
 
 @dataclass(frozen=True)
 class BalancerAim:
-    """Which S3 bodies a simulated faulty balancer corrupts, and how to reach its servers.
+    """Chooses S3 object keys so that a simulated faulty balancer corrupts their requests.
 
-    The balancer has one server for each link, but at least `min_servers`: replicas may share a
-    link.
+    The keys are spread over all servers behind the balancer.
+    It has one server for each link, but at least `min_servers`: replicas may share a link.
     If an object's key decides the server instead, `server_of` returns the number of a key's server.
     """
 
@@ -148,7 +149,7 @@ class BalancerAim:
 
     @cached_property
     def changed(self) -> dict[Direction, ChangedBodies]:
-        """For each direction in which S3 bodies are corrupted, the affected links and the rate."""
+        """The links on which a faulty balancer corrupts S3 bodies, and how often, by direction."""
         bodies = {way: find_changed_bodies(self.flips, way) for way in Direction}
         return {way: changed for way, changed in bodies.items() if changed.links}
 
@@ -158,7 +159,7 @@ class BalancerAim:
         return max(self.min_servers, *(len(changed.links) for changed in self.changed.values()))
 
     def new_keys(self, space: KeySpace, count: int, hit_in: Direction | None) -> list[str]:
-        """Return `count` new S3 object keys that a balancer sends to each server in turn.
+        """Return new S3 object keys whose requests reach each server behind a balancer in turn.
 
         With `hit_in`, choose only keys whose bodies the fault corrupts in that direction.
         """
@@ -198,8 +199,9 @@ def through_balancer(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer],
 
 
 def _special_uploads(space: KeySpace, aim: BalancerAim) -> tuple[list[Transfer], list[Transfer]]:
-    """Return the S3 overwrites, large and multipart uploads to send before and during a fault.
+    """Plan the S3 overwrites, large uploads and multipart uploads that test a faulty balancer.
 
+    Return those to send before the fault, and those to send during it.
     Uploads of one kind follow each other, so that each server in a balancer's rotation gets one.
     Servers that are chosen by key are assumed to be alike, so only one of them gets each kind.
     """

@@ -59,16 +59,16 @@ class KindProbe:
 
     @property
     def accepting(self) -> list[str]:
-        """The nodes through which the probed request has worked."""
+        """The nodes that have accepted this probe's test request, such as a write."""
         nodes = {attempt.node for attempt in self._attempts if not attempt.error}
         return [node for node in self._duty.nodes if node in nodes]
 
     @property
     def problems(self) -> list[Problem]:
-        """The problems that this probe of one kind of request has found.
+        """The problems found by probing whether a store accepts a kind of request, such as writes.
 
-        There is one for the store if no node takes the request, or else one for each required node
-        that does not.
+        If no node accepts it, there is one problem for the whole store.
+        Otherwise, there is one for each node that must accept it and does not.
         """
         kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT, Kind.SEND)

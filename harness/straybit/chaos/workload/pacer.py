@@ -1,4 +1,4 @@
-"""Start operations at a steady pace in the background, in real or virtual time."""
+"""Start a workload's requests at a steady pace in the background, in real or virtual time."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class WorkerPool(Protocol):
     """A pool of workers, such as threads, that run functions concurrently."""
 
     def submit(self, work: Callable[[], object]) -> None:
-        """Run `work` as soon as a worker is free."""
+        """Call a function in this pool as soon as a worker is free, without waiting for it."""
 
     def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
         """Call `work` for every item and return the results in order.
@@ -97,14 +97,14 @@ class Pacer:
         self._pools = ExitStack()
 
     def lane(self, limit: int) -> Lane:
-        """Return a `Lane`, which runs up to `limit` requests at a time in the background.
+        """Return an object that runs up to `limit` requests at a time in the background.
 
-        Create it before the client that uses it.
+        Create it before the workload client that uses it.
         """
         return Lane(self._open_workers(limit, "straybit-load"), limit)
 
     def every(self, interval_s: float, tick: Callable[[int], None], *, after_s: float = 0) -> None:
-        """Call `tick` in the background every `interval_s` seconds, with 0, 1, 2 and so on.
+        """Call a function at a fixed interval in the background, and pass it a counter from 0.
 
         A late call does not delay the following ones.
         """
@@ -130,9 +130,9 @@ class Pacer:
         self._open_workers(1, "straybit-client").submit(loop)
 
     def hold(self, resource: AbstractContextManager[T]) -> T:
-        """Enter a context manager, and keep it open until this scheduler is closed.
+        """Enter a context manager, and keep it open until the workloads' scheduler is closed.
 
-        It exits only after all work that is added later has ended.
+        It exits only after all background work that is scheduled later has ended.
         """
         return self._pools.enter_context(resource)
 

@@ -24,7 +24,10 @@ Send = Callable[[S3Request], Reply]
 
 
 def probe_objects(service: str, bucket: str, *, key_count: int = 1) -> Iterator[S3Request]:
-    """Yield endless S3 uploads of new values for a probe, cycling through `key_count` keys."""
+    """Yield S3 upload requests for a health probe forever, each with a new body.
+
+    They use `key_count` object keys in turn.
+    """
     keys = [service, *(f"{service}-{number}" for number in range(1, key_count))]
     for number, key in enumerate(itertools.cycle(keys)):
         yield S3Request("PUT", bucket, key, payload(number, service, PROBE_BYTES))
@@ -39,7 +42,10 @@ def ensure_bucket(service: str, send: Send, bucket: str) -> str:
 
 
 def making_room(send: Send, quota: Quota, connection: KeyConnection) -> Send:
-    """Wrap a function that sends S3 requests, so that it frees space and retries when full."""
+    """Wrap a function that sends S3 requests, so that it retries an upload to a full bucket.
+
+    Before the retry, it deletes some of the workload's objects.
+    """
 
     def send_within_quota(request: S3Request) -> Reply:
         if request.body is None:

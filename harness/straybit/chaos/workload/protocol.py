@@ -78,7 +78,10 @@ class Conditions:
 
     @property
     def lightness(self) -> int:
-        """The factor by which a storm slows down writes that are costly to read back."""
+        """The factor by which the workload slows down writes that are costly to read back.
+
+        It is 1 outside a storm.
+        """
         return 1 if self.storm_s is None else LIGHT_FACTOR
 
 
@@ -115,14 +118,14 @@ class Audit:
 
 @dataclass(frozen=True, kw_only=True)
 class Owed:
-    """What is still missing after one read-back of a workload's data, and whether to retry."""
+    """The result of reading a workload's data back once: which nodes lag, and whether to retry."""
 
     lag: Sequence[Problem] = ()
     """Each sign that the system has not recovered yet."""
     is_pending: bool = False
-    """Whether another pass could change the verdict."""
+    """Whether reading the data again could change the verdict."""
     needs_time: bool = True
-    """Whether the next pass should come after a pause, and not at once."""
+    """Whether the next read of the data should come after a pause, and not at once."""
     shown_at: float | None = None
     """When the nodes had returned the data, if further reads then confirmed it."""
 
@@ -130,8 +133,8 @@ class Owed:
 class Workload(ABC):
     """The base class of workloads, each of which writes one kind of data to one store.
 
-    A workload serves one trial or storm.
-    It chooses requests and logs them, and its checker, a `DataFindings`, judges that log.
+    A workload serves one trial or storm. It chooses requests and logs them.
+    A separate class, a `DataFindings`, searches that log for lost or wrong data.
     What only some faults or probes need is in the subclasses in `capabilities.py`.
     """
 
@@ -158,7 +161,10 @@ class Workload(ABC):
 
     @classmethod
     def is_doubtful(cls, store: Store) -> bool:
-        """Return whether a workload must be tried to find out if a store supports it."""
+        """Return whether it is still unknown if a store supports this workload's requests.
+
+        Only trying them can then tell.
+        """
         return False
 
     @classmethod
@@ -170,8 +176,9 @@ class Workload(ABC):
         """
 
     def resumed(self) -> Self | None:
-        """Return a workload that keeps this one's intact data, for a trial on a broken system.
+        """Return a workload for a trial that begins after the system has already broken.
 
+        It goes on checking those of this workload's writes that are still intact.
         Return None if this kind of workload cannot do that.
         """
         return None
@@ -213,29 +220,30 @@ class Workload(ABC):
 
     @abstractmethod
     def begin_audit(self, audit: Audit) -> None:
-        """Prepare to read a workload's data back after a recovery: decide which must be there."""
+        """Decide which of a workload's writes the store must have, before they are read back."""
 
     @abstractmethod
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the data that is still unconfirmed after a recovery, and return what is missing.
+        """After a recovery, read back the workload's data, and return what is still missing.
 
+        Data that an earlier call has confirmed need not be read again.
         `is_late` means that the recovery budget is used up.
         """
 
     def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
         """Return probes that check after a trial that the workload's store still works.
 
-        Each must pass at some time, in order.
+        They are run in order, and each has to pass once.
         """
         return [partial(describe_unmet, self.last_duties(), self.clock)]
 
     # -- in a storm --------------------------------------------------------------------------------
 
     def next_round(self, round_: NextRound) -> None:
-        """Start a new request log for a storm's next round, while the workload keeps running.
+        """Begin a storm's next round with a new request log, while the workload keeps running.
 
-        The new round must check all data that no round has read back yet, and some or all of the
-        earlier data. Raises NotReadyError.
+        The new round must check all data that no round has read back yet,
+        and some or all of the earlier data. Raises NotReadyError.
         """
         self._times_full = self.store.quota.times_full
 
@@ -246,7 +254,7 @@ class Workload(ABC):
 
 
 def layout_for_next_round(layout: L, *, first_event: int) -> L:
-    """Copy the record of how a workload uses a store, for a storm's next round.
+    """Return a copy of a workload's record of a store's nodes, for a storm's next round.
 
     The copy lacks the last round's results. That round's history keeps the original.
     """
@@ -283,7 +291,10 @@ def on_each(
 
 
 def read_each(keys: Iterable[str], read: Callable[[str], object]) -> None:
-    """Read keys one by one, until too many fail in a row. Then raise the last error, if any."""
+    """Call a function that reads a store for each key, and give up after many errors in a row.
+
+    If any call has failed, raise the last error at the end.
+    """
     last_error = None
     failures = 0
     for key in keys:

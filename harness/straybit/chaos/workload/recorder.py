@@ -44,7 +44,7 @@ _EVENTS = itertools.count(1)
 
 
 def next_event() -> int:
-    """Return the next number of the global counter that orders the events in all request logs."""
+    """Return the next *event number*, which orders the starts and ends of all logged requests."""
     return next(_EVENTS)
 
 
@@ -68,7 +68,7 @@ class OperationLog:
             return [logged for invoked, logged in self._operations.items() if invoked > after]
 
     def add(self, operation: Operation) -> Operation:
-        """Add a request to the log, or replace its earlier entry."""
+        """Add a request to the request log, or update the entry that it already has."""
         with self._lock:
             self._operations[operation.invoked] = operation
             if len(self._operations) > self._limit:
@@ -89,10 +89,10 @@ class OperationLog:
     def complete(
         self, operation: Operation, values: Mapping[str, bytes | None] | None = None
     ) -> Operation:
-        """Log that a request has ended.
+        """Record in the request log that a request has ended.
 
-        Of the `values` from a read of many keys, log only those changed since the node's last such
-        read.
+        For a read of many keys,
+        only the values are logged that differ from the node's last such read.
         """
         with self._lock:
             listed = operation.listed if values is None else self._changes(operation, values)
@@ -101,9 +101,9 @@ class OperationLog:
             )
 
     def new_repeats(self, node: str, counts: Mapping[str, int]) -> dict[str, int]:
-        """Return the count of each key that a read through a node has newly shown as duplicated.
+        """Return the keys that a node's answer contains more than once, each with its count.
 
-        That is a key which the read showed more than once, and more often than earlier reads did.
+        A key is left out unless it occurs more often than in the node's earlier answers.
         """
         with self._lock:
             repeats = {}
@@ -136,7 +136,7 @@ class OperationLog:
 
 @dataclass(frozen=True)
 class Recorder:
-    """Sends requests to a store, and logs each with its result.
+    """Sends requests to a store, and adds each with its result to the request log.
 
     Its own fields, such as `node` and `stage`, are copied into each logged `Operation`.
     """
@@ -156,7 +156,10 @@ class Recorder:
         return replace(self, stage=stage)
 
     def for_reading(self) -> Recorder:
-        """Return a copy of this request logger that marks its reads as one pass over the data."""
+        """Return a copy of this request logger that gives all its reads one shared number.
+
+        That number shows that the reads belong to the same pass over a store's data.
+        """
         return replace(self, reading=next_event())
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
@@ -274,7 +277,7 @@ class Recorder:
         )
 
     def fail(self, request: Request, error: Exception) -> None:
-        """Log a request that has just failed."""
+        """Add a request that has just failed to the request log, with its error."""
         failed = self._ended(self._invoke(request), _status_after(error), describe_error(error))
         self.log.complete(failed)
 

@@ -14,14 +14,14 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class ShownValues(NamedTuple):
-    """The result of a test write: a new value that each node's replica returned, or an error."""
+    """The value that each node returned after a test write to a store, or else an error."""
 
     by_node: Mapping[str, bytes]
     problem: str = ""
 
 
 class Rehearsal(ABC):
-    """Tries out a store before any trial, by writing a little data that no checker judges."""
+    """Tries out a store before any trial, with a few writes that no trial checks later."""
 
     def __init__(self, store: Store, clock: WorkloadClock) -> None:
         self._store = store
@@ -43,7 +43,7 @@ class Rehearsal(ABC):
 
     @abstractmethod
     def is_erased_by(self, action: Callable[[], None], timeout_s: float) -> bool:
-        """Write data to a store, call `action`, and return whether that has erased the data.
+        """Return whether an action, such as a reset, erases data that was just written to a store.
 
         Raises TargetError.
         """

@@ -467,7 +467,7 @@ def _session(keys: tuple[str, str]) -> Session:
 
 @dataclass(frozen=True)
 class S3Route:
-    """The link and the client through which one S3 endpoint is reached.
+    """How to reach one S3 endpoint: its link, and a function that creates a client for it.
 
     It takes `read_count` reads in a row to reach every server behind that endpoint.
     """

@@ -22,9 +22,10 @@ _ORIGIN: ContextVar[Origin] = ContextVar("origin", default=Origin.TEST)
 
 @contextmanager
 def not_the_tests_own() -> Iterator[None]:
-    """Log this thread's S3 requests during the `with` block as a probe's, not as the test's.
+    """Attribute the S3 requests that this thread sends in the `with` block to a probe.
 
-    They then get no verdict, since a user's probe or traffic reports its own results.
+    Unlike the test's own requests, they then get no verdict,
+    since a user's probe or traffic reports its own results.
     """
     token = _ORIGIN.set(Origin.PROBE)
     try:
@@ -58,7 +59,7 @@ class ClientTap:
         return reply
 
     def baseline(self, *, until: int) -> list[Operation]:
-        """Return the test's S3 requests from before a trial, marked as part of its baseline.
+        """Return the S3 requests that a test sent before a trial, labelled as sent without a fault.
 
         `until` is the trial's first event number. A trial only needs them to judge later requests.
         """
@@ -69,7 +70,10 @@ class ClientTap:
         ]
 
     def objects(self, *, after: int = 0) -> list[tuple[str, str]]:
-        """Return the bucket and key of each S3 object that the test used after an event number."""
+        """Return the bucket and key of each S3 object that the test has sent a request for.
+
+        Only the requests that began after the event number `after` count.
+        """
         sent = [one for one in self.log.operations(after=after) if one.origin is Origin.TEST]
         return sorted({(operation.bucket, operation.key) for operation in sent if operation.key})
 

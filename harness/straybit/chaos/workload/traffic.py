@@ -18,7 +18,10 @@ MIN_READS = 30
 
 
 class Traffic(Protocol):
-    """The interface of the client requests that a trial sends. A test can provide its own."""
+    """The interface of an object that sends requests to the tested system during a trial.
+
+    A test can provide its own.
+    """
 
     def step(self) -> Iterable[Answer]:
         """Send a few requests to the system under test, and return the replies to them."""
@@ -28,7 +31,7 @@ class Traffic(Protocol):
 
 
 class GeneratedTraffic:
-    """Sends the S3 requests that a trial's flips are applied to, one after the other."""
+    """Sends a trial's S3 requests one after the other, to give its flips messages to corrupt."""
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.log = OperationLog()
@@ -39,7 +42,10 @@ class GeneratedTraffic:
         self._written: dict[KeySpace, set[str]] = {}
 
     def add(self, space: KeySpace) -> KeySpace:
-        """Register a prefix of S3 object keys to be read back after the fault, and return it."""
+        """Start tracking the S3 uploads under a key prefix, to read them back after the fault.
+
+        Return the given `KeySpace`.
+        """
         self._written[space] = set()
         return space
 
@@ -82,12 +88,12 @@ class GeneratedTraffic:
         return Put(upload.key, digest_of(stored.body)) in sent
 
     def describe_left_out(self) -> list[str]:
-        """Return a line for each kind of S3 upload that the trial has not tested, with why."""
+        """Return a line for the report on each kind of S3 upload that was not tested, and why."""
         left_out = [pair for space in self._written for pair in space.left_out.items()]
         return [f"no {kind} was tested: {reason}" for kind, reason in left_out]
 
     def step(self) -> None:
-        """Send the next batch of S3 uploads and downloads from each of the trial's generators."""
+        """Send the next batch of the S3 uploads and downloads that are planned for the trial."""
         self.has_unsent_kinds = False
         for generator in self.generators:
             for transfer in next(generator):

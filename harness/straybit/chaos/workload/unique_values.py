@@ -23,7 +23,7 @@ class UniqueValues(ABC):
     clock: WorkloadClock
     acknowledged: list[str]
     run: int
-    """The number of this run, with which new keys begin."""
+    """The id of the current series of writes, with which new keys begin."""
     checksum: str | None = None
     """The checksum that further uploads carry, if the store has a choice."""
 
@@ -37,7 +37,7 @@ class UniqueValues(ABC):
 
     @abstractmethod
     def so_far(self) -> StoreLog:
-        """Return the workload's requests so far as a `StoreLog`, which checkers can query."""
+        """Return the workload's writes and reads so far, as an object for finding lost writes."""
 
     @property
     @abstractmethod
@@ -57,7 +57,10 @@ class UniqueValues(ABC):
         """Read through a node, and return those of the given keys that it does not have."""
 
     def keys_for_rot(self) -> list[str]:
-        """Return the keys that bit rot may target, because they will be read again later."""
+        """Return the keys of the workload's values that bit rot may damage in a node's files.
+
+        These values will be read again later, so the damage can show.
+        """
         return list(self.acknowledged)
 
     @abstractmethod

@@ -53,7 +53,10 @@ def make_key(run: int, number: int) -> str:
 
 
 def make_hot_key(run: int, number: int) -> str:
-    """Return a key of the mixed workload. Ten in a row differ only in their last digit."""
+    """Return the `sbhot...` name of a hot key, from the id of its series and its number.
+
+    Ten keys in a row differ only in their last digit.
+    """
     return f"{_HOT_MARKER}{run:08x}{number:06d}"
 
 
@@ -63,9 +66,9 @@ def number_of_hot_key(key: str) -> int:
 
 
 def searchable_run(run: int) -> int:
-    """Return the id for a series of workload keys, in a form that a flip can find in messages.
+    """Adjust the id that the workload's keys and values contain, so that a flip can find it.
 
-    For that, the id's hexadecimal digits end in a letter.
+    The id's hexadecimal digits then end in a letter, for the flip's search of messages.
     They also begin with one, which sets it apart from ids that are counted from 0.
     """
     return 0xF000_000F | (run & 0xFF_FFFF) << 4
@@ -93,7 +96,10 @@ def body_of(key: str) -> bytes:
 
 
 def text_of(key: str) -> bytes:
-    """Return a key's value as a padded line of text, for a store that takes long values."""
+    """Return the value that the workload writes to a key, padded to a longer line of text.
+
+    This is for stores that accept long values.
+    """
     number = int(key[-4:], 16)
     size = next(
         size for step, (every, size) in enumerate(TEXT_PADDING) if number % every == step % every
@@ -149,7 +155,7 @@ def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:
 
 
 def _near_matches(text: str, start: str) -> Iterator[str]:
-    """Yield each part of a text that may be a workload value with a corrupted prefix.
+    """Yield the parts of a text that look like an `sbdata...` value with a corrupted prefix.
 
     With one wrong character, half of the prefix `start` is right, and `str.find` finds that
     quickly. A regular expression with alternatives would keep all other threads waiting for

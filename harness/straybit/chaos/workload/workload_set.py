@@ -56,7 +56,7 @@ class WorkloadSet:
         return [values for values in self.unique_values() if not values.layout.is_application]
 
     def single_servers(self) -> set[str]:
-        """Return the node of each tested store that runs as a single server."""
+        """Return the names of the nodes that are the only server of a store with a workload."""
         stores = (workload.store for workload in self if workload.store.is_single_server)
         return {node for store in stores for node in store.nodes}
 
@@ -100,8 +100,8 @@ class WorkloadSet:
     def yield_to_audit(self) -> None:
         """Stop the workloads' background requests before their data is read back.
 
-        If a storm has another round to run, they go on, unless they would keep the reads from
-        reaching each server behind a balancer in turn.
+        If a storm has another round to run, the requests go on. They still stop if a balancer uses
+        a store's servers in turn, since they could then make the reads miss a server.
         """
         if not self.goes_on or any(workload.store.has_rotation for workload in self):
             self._close_pacer()
@@ -130,9 +130,9 @@ class WorkloadSet:
             on_each_store(lambda writer: writer.write_now(), ValueWriter.among(workloads))
 
     def write_unless_waiting(self) -> None:
-        """Make the workloads write once through each node, unless a flip is waiting for a message.
+        """Make the workloads write once through each node, unless a pending flip could hit that.
 
-        Such a write could trigger the flip, which is meant for other traffic.
+        Such a flip is meant to corrupt a message of other traffic, and not the workload's write.
         """
         if not self.must_wait():
             self.write_now()

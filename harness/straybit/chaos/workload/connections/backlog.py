@@ -23,7 +23,7 @@ class Backlog:
     """
 
     delay_s: float = 0.0
-    """How long a write takes to show; 0 if the next read has it."""
+    """How long it takes until a write can be read; 0 if the next read has it."""
     rate: float = math.inf
     """How many writes the workers finish in a second."""
     queue: str = ""
@@ -40,7 +40,7 @@ class Backlog:
 
     @property
     def patience_s(self) -> float:
-        """How many seconds an application's background workers may go without any progress."""
+        """How many seconds straybit waits for an application's workers to finish another write."""
         return max(MIN_PATIENCE_S, PATIENCE_FACTOR * self.delay_s)
 
     def time_for(self, count: int) -> float:
@@ -53,7 +53,7 @@ class Backlog:
             self._done_at = max(now, self._done_at) + 1 / (UTILIZATION * self.rate)
 
     def is_done(self, now: float) -> bool:
-        """Return whether an application's workers should have finished all writes so far."""
+        """Return whether an application's background workers should have no writes left by now."""
         return self._done_at <= now
 
     def excess_s(self, now: float) -> float:

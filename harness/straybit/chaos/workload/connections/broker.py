@@ -107,7 +107,8 @@ class Topics:
     """The topics that straybit creates in one broker during a pytest run. Thread-safe.
 
     Each test has its own topic, so that it inherits no damage.
-    The test's trials share that topic, because a test asks for the leader before its trial begins.
+    All trials of a test share its topic, because the test may ask which node leads the topic
+    before a trial begins.
     """
 
     def __init__(self, prefix: str = "") -> None:

@@ -67,7 +67,7 @@ def handles_messages(client: object) -> bool:
 
 
 class UsersBroker:
-    """Wraps the broker clients that a user wrote as a `Store`, for one test.
+    """Adapts the broker clients that a user wrote for a test, so that workloads can use them.
 
     Raises TargetError if a client lacks a required method.
     """
@@ -128,8 +128,9 @@ class _Adapter(BrokerConnection, LogReader):
 
     @property
     def _is_log(self) -> bool:
-        """Whether the user's broker client reads a log, so that it returns real offsets.
+        """Whether the user's broker client is for a replayable log, as in Kafka, and not a queue.
 
+        Only then are the numbers that it returns message offsets.
         A client of a queue may return other numbers, such as the queue's length or a delivery tag.
         """
         return hasattr(self._client, "read_log")

@@ -93,7 +93,10 @@ class _CallThread:
 
 
 def _with_origin(method: str, error: BaseException) -> OSError:
-    """Wrap an error of a user's client in one of the same meaning that names the method."""
+    """Return an exception whose message names the method of a user's client that has failed.
+
+    A refusal stays a RefusedError and a timeout a TimeoutError. All others become an OSError.
+    """
     message = f"{method} raised {type(error).__name__}: {error}"
     if isinstance(error, RefusedError):
         return RefusedError(message)

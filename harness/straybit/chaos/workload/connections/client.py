@@ -72,8 +72,9 @@ def kinds_of(client: Client) -> set[Kind]:
 
 
 def load_of(clients: Iterable[object]) -> Load | None:
-    """Return the extra write load that a user's clients ask for with `rate`, or None.
+    """Return the load of extra writes that a user's store clients request, or None.
 
+    A client requests it with its attribute `rate`, in writes a second. The lowest rate counts.
     Raises TargetError if a rate is not valid.
     """
     rates = [rate for client in clients if (rate := getattr(client, "rate", None)) is not None]

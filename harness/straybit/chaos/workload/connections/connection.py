@@ -61,9 +61,9 @@ class Connection(ABC):  # noqa: B024 - the capabilities have the abstract method
 
     @classmethod
     def of(cls, connection: Connection) -> Self:
-        """Return a connection cast to this class, or raise TypeError if it is no instance.
+        """Return a connection to a store, typed as this interface; raise TypeError if it lacks it.
 
-        The kinds of operation that a node declares say which classes its connections have.
+        The kinds of operation that a node declares say which interfaces its connections implement.
         """
         if not isinstance(connection, cls):
             raise TypeError(f"{type(connection).__name__} is no {cls.__name__}")
@@ -78,4 +78,4 @@ class LeaderQuery(Connection):
 
     @abstractmethod
     def require_leader(self) -> None:
-        """Return if the connected node is a leader, and otherwise raise any exception."""
+        """Raise an exception, of any type, unless the connected node is a leader of its store."""

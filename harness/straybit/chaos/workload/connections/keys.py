@@ -13,7 +13,10 @@ KEY_KINDS = frozenset({Kind.ADD, Kind.SCAN, Kind.GET_MANY, Kind.PUT, Kind.GET, K
 
 
 class CountedValues(dict[str, bytes]):
-    """The values from a read that can return a key several times, with `counts` for each key."""
+    """The keys and values that one read returned, and how often each key occurred in it.
+
+    A key that occurs twice may show that a write was applied twice.
+    """
 
     def __init__(self, values: Mapping[str, bytes], counts: Mapping[str, int]) -> None:
         super().__init__(values)

@@ -45,7 +45,7 @@ class Limit:
 
     @classmethod
     def with_free(cls, name: str, free: int) -> Limit:
-        """Return a `Limit` for a node that reports only how many bytes of space it has left."""
+        """Return the resource limit of a node that reports its free bytes, but no total size."""
         return cls(name, _UNKNOWN_SIZE, _UNKNOWN_SIZE - free)
 
     @property
@@ -57,7 +57,7 @@ class Limit:
         return 0.9 if self.unit is Unit.CONNECTIONS else 0.5
 
     def cost_of(self, *, writes: int = 0, size: int = 0, connections: int = 0) -> int:
-        """Return how much of a node's resource limit some writes and connections use at most.
+        """Estimate the most memory, or other limited resource, that writes and connections use.
 
         `size` is the bytes of all the writes together.
         """
@@ -75,7 +75,7 @@ class Limit:
 
 
 class Allowance:
-    """Tracks how much of one resource limit of a node, such as its memory, straybit may use.
+    """Tracks how much of a node's limited resource, such as memory, straybit may still use.
 
     The argument `connections` of its methods is the number of straybit's connections to the node.
     """
@@ -87,7 +87,7 @@ class Allowance:
         self._first_used = self._used_by_others = limit.used
 
     def update(self, limit: Limit, connections: int) -> None:
-        """Correct the estimate of straybit's use of a resource limit from the node's report."""
+        """Update the estimate of how much of a resource straybit uses, from the node's figures."""
         self.limit = limit
         without_connections = limit.used - limit.cost_of(connections=connections)
         self.written = min(self.written, max(0, without_connections - self._first_used))

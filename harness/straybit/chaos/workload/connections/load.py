@@ -34,7 +34,10 @@ class Load:
     written_bytes: int = 0
 
     def why_ended(self, room: Room) -> str:
-        """Return why the extra writes that load a store must stop, or an empty string."""
+        """Return why straybit must stop its extra write load on a store, or an empty string.
+
+        The load ends at its limit of bytes for a run, or when the store has little space left.
+        """
         if self.written_bytes >= self.max_megabytes * 1e6:
             return f"the load had reached its limit of {self.max_megabytes:g} MB for a run"
         spare = room.spare()

@@ -11,9 +11,9 @@ from straybit.chaos.workload.connections.store import KeyPath, Store
 
 @dataclass(frozen=True)
 class Role:
-    """What a node does in a store: the operations it takes, and whether it is a full replica.
+    """The kinds of request that a store's node accepts, and whether it holds all of the data.
 
-    `replica_on` lists the read methods with which the node returns every write.
+    `replica_on` lists the ways of reading with which the node returns every write.
     """
 
     kinds: Collection[Kind]
@@ -25,7 +25,10 @@ class Role:
         return cls(store.nodes[node], [path for path in _paths(store) if node in path.replicas])
 
     def give_to(self, store: Store, node: str) -> None:
-        """Add a new node to a store, with the operations and replica status of this role."""
+        """Register a new node of a store, with the same abilities as an existing node.
+
+        It accepts the same kinds of request, and holds all data if that node does.
+        """
         _set_nodes(store, {**store.nodes, node: self.kinds})
         for path in _paths(store):
             if path in self.replica_on:

@@ -29,10 +29,13 @@ class ReplicationLog(ABC):
     """A sentence on the setting that makes the log shorter."""
 
     def require_possible(self, away: Collection[str]) -> None:  # noqa: B027 - optional
-        """Raise UnsupportedError if a full resync must not, or cannot, be forced on these nodes."""
+        """Raise UnsupportedError if straybit cannot force absent replicas to resync all data.
+
+        That includes the cases in which it could, but must not.
+        """
 
     def disconnect(self, node: str, away: Collection[str]) -> None:  # noqa: B027 - optional
-        """Make a node close its connections to absent replicas, as it would after a timeout."""
+        """Make a node drop its connections to unreachable replicas, as it would after a timeout."""
 
     @abstractmethod
     def end(self, leader: str) -> int:

@@ -14,7 +14,7 @@ from straybit.chaos.workload.connections.limits import Allowance, Limit
 USUAL_WRITE_BYTES = 220
 """The mean length of a key with its value, for which `values.py` has the rules."""
 MIN_WRITES = 200
-"""The least number of writes that a store must have room for, or else none is sent."""
+"""The fewest writes that must fit into a store. If they do not, none is sent."""
 STEADY_SHARE = 0.25
 """The share of each resource allowance that the extra load leaves to the regular writes."""
 CROWDED_SHARE = 0.25
@@ -46,10 +46,10 @@ class Spare:
 
 
 class Room:
-    """Tracks the space and connections that workloads may use in one store during a run.
+    """Keeps workloads from using up a store's space or connections during a run. Thread-safe.
 
-    `on_refusal` gets the reason whenever a write or a connection would exceed that, which leaves
-    the test without a verdict. Thread-safe.
+    `on_refusal` gets the reason whenever a write or a connection would exceed straybit's share.
+    The test then has no verdict.
     """
 
     def __init__(
@@ -65,8 +65,9 @@ class Room:
         self._lock = threading.Lock()
 
     def review(self) -> str:
-        """Ask a store's nodes for their resource limits; return why not to write, or "".
+        """Ask a store's nodes how much space and how many connections they have left.
 
+        Return the reason if workloads must not write to the store, or else an empty string.
         Call this at a time without faults.
         """
         inspection = self._inspect()
@@ -83,7 +84,7 @@ class Room:
         return self._objection
 
     def _updated(self, node: str, limit: Limit) -> Allowance:
-        """Return straybit's share of a node's resource limit, updated from the node's report.
+        """Return how much of a node's limited resource straybit may use, given new usage figures.
 
         A limit whose size has changed, as on a private disk, is tracked as a new one.
         """
@@ -121,7 +122,10 @@ class Room:
 
     @property
     def is_crowded(self) -> bool:
-        """Whether straybit's open connections use much of its share of any node's limits."""
+        """Whether straybit's open connections use up much of what it may use of some node.
+
+        A connection counts against the node's limit of connections, or of memory.
+        """
         with self._lock:
             return any(
                 allowance.limit.cost_of(connections=self._connections[node])

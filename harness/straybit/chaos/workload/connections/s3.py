@@ -88,9 +88,9 @@ def object_store(
 
 
 class Boto3Connection(KeyConnection, Deleter):
-    """A connection to S3 through a shared, unmodified boto3 client.
+    """A workload's connection to S3 that sends its requests with an ordinary boto3 client.
 
-    It is used for flips that test boto3's checksums.
+    It is used to test whether boto3's checksums detect a flipped bit. The client is shared.
     """
 
     def __init__(self, s3: S3, bucket: str) -> None:
@@ -122,7 +122,7 @@ class ETags:
         self._lock = threading.Lock()
 
     def add(self, value: bytes, etag: str | None) -> None:
-        """Remember the ETag that the server has given to a value."""
+        """Remember the ETag that an S3 server gave to a value, for later conditional writes."""
         digest = digest_of(value)
         with self._lock:
             if etag:

@@ -32,13 +32,14 @@ class DataWatch(Protocol):
         """The name of the store whose user data is compared before and after a trial."""
 
     def keep_resting(self) -> None:
-        """Read the user's data again, and stop comparing the items that have changed.
+        """Read the user's data again, just before it is erased to test a backup.
 
-        Later comparisons look only at the items' values.
+        The restore only has to bring back the rows or files that have not changed.
+        Later comparisons look only at their values.
         """
 
     def inspect_empty(self) -> int:
-        """Read the user's data on a store's new, empty nodes, before a backup is restored.
+        """Read a store that has started on empty volumes, to see what a restore must bring back.
 
         Return how many of the user's tables or other datasets lack something there.
         """
@@ -52,18 +53,18 @@ class DataWatch(Protocol):
 
 
 class UpdateWatch(Protocol):
-    """A snapshot of the user's rows and files, to find them again after an application update."""
+    """A snapshot of the user's rows and files, to check that an application update keeps them."""
 
     def keep_resting(self) -> None:
-        """Read the user's values again, and stop tracking those that have changed by themselves.
+        """Read the user's data a second time before the application gets a new version.
 
-        Call this before the application is updated to its new version.
+        Values that have changed between the two readings need not survive the update.
         """
 
     def compare(self, *, has_recovered: bool) -> Sequence[OwnDataCheck]:
-        """Search the data of an application's new version for the values that the old one had.
+        """Check that the user's data is still there after the application got a new version.
 
-        Return one result for each place that those values came from.
+        Return one result for each store or other storage that the old values came from.
         """
 
 
@@ -79,9 +80,10 @@ class UsersProxy:
 
 @dataclass(eq=False)
 class KeyPath:
-    """One way to use a store's keys: a kind of write, a kind of read, and the nodes for each.
+    """The requests with which a workload writes and reads a store's keys, such as PUT and GET.
 
-    It also records which nodes were found to be replicas or shards with that kind of read.
+    It lists the nodes that accept each of the two requests.
+    It also records which nodes were found to return all keys, and which only a shard of them.
     """
 
     write: Kind
@@ -105,7 +107,7 @@ class KeyPath:
 
     @property
     def is_usable(self) -> bool:
-        """Whether the store has a node for this kind of write, and one for this kind of read."""
+        """Whether some node of the store accepts the workload's writes, and some node its reads."""
         return bool(self.writers and self.readers)
 
     @property
@@ -129,7 +131,7 @@ class Store:
     timeout_s: float = OPERATION_TIMEOUT_S
     """The usual time limit for an operation."""
     server_count: int = 1
-    """How many requests in a row meet every server behind a node."""
+    """How many requests in a row it takes to reach every server behind a node."""
     keeps_data_s: float | None = None
     """The age at which data may expire."""
     stores_objects: bool = False
@@ -161,7 +163,7 @@ class Store:
     """Whether a read of a topic's log shows the node's own replica."""
     quota: Quota = field(default_factory=Quota)
     room: Room = field(default_factory=Room)
-    """The store's free room, from which every write takes its part before it is sent."""
+    """The store's free space and connections. Each write reserves its space before it is sent."""
     advice: Mapping[Kind, str] = field(default_factory=dict)
     """For each kind of read, advice on what the user must check if it does not work."""
     survey: Callable[[Collection[str]], StoreSurvey | None] = lambda _: None
@@ -178,7 +180,7 @@ class Store:
     adapt: Callable[[Collection[str]], None] = lambda _: None
     """A function that chooses the `auto` settings, given the nodes that the next trial stops."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
-    """Returns a number that no earlier key of this store has."""
+    """Returns an id for a new series of keys, which no earlier key of this store has."""
 
     def __post_init__(self) -> None:
         self._pool = ConnectionPool(self.connect)
@@ -189,7 +191,7 @@ class Store:
         self.path = self._new_path(write, read)
         """The quickest way to read many keys back."""
         self.application_path = self.path
-        """The way to write and read keys that an application would take."""
+        """The requests with which an application would write and read keys."""
         if read is Kind.SCAN:
             self.application_path = self._new_path(Kind.PUT, Kind.GET)
 
@@ -212,7 +214,7 @@ class Store:
 
     @property
     def has_rotation(self) -> bool:
-        """Whether a balancer spreads a node's requests over several servers in turn.
+        """Whether the store is reached through a load balancer that uses its servers in turn.
 
         Requests must then not overlap, or they could miss some server.
         """
@@ -231,10 +233,11 @@ class Store:
         return self._pool.lend(node, timeout_s or self.timeout_s)
 
     def review_room(self) -> str:
-        """Ask the store's nodes for their resource limits; return why not to write, or "".
+        """Ask the store's nodes how much space and how many connections they have left.
 
-        The idle connections of earlier trials are closed first if they would leave too few for this
-        one.
+        Return the reason if workloads must not write to the store, or else an empty string.
+        The idle connections of earlier trials are closed first if they would leave too few for
+        this one.
         """
         if self.room.is_crowded:
             self._pool.close_idle()

@@ -22,8 +22,9 @@ class ReadOnlyError(RefusedError):
 
 
 class Committed(NamedTuple):
-    """The result of a committed transaction: the stored list that each of its reads found.
+    """What a committed transaction has read: one list of numbers for each of its reads.
 
+    The workload's transactions append numbers to lists in the store, and read those lists.
     A list that does not exist is read as empty.
     """
 
@@ -44,4 +45,7 @@ class Transactor(Connection):
 
     @abstractmethod
     def read_lists(self, names: Sequence[str]) -> Committed:
-        """Read the committed values of many stored lists from the node's own replica."""
+        """Read the lists of numbers that transactions have appended to, as committed on this node.
+
+        The result comes from the node's own replica.
+        """

@@ -50,7 +50,7 @@ class TopicAudit:
         self._await_deliveries()
 
     def _await_deliveries(self) -> None:
-        """Wait briefly for the messages that are on their way to the consumers.
+        """Wait briefly until a broker's consumers have received the acknowledged messages.
 
         That wait does not count as recovery time.
         """
@@ -59,7 +59,10 @@ class TopicAudit:
         self._topic.clock.wait_until(lambda: awaited.isdisjoint(keys), USUAL_LAG_S, every_s=0.02)
 
     def read(self) -> Owed:
-        """Continue reading each replica of a topic that lacks messages; return what is missing."""
+        """Continue reading each replica of a broker's topic that lacks messages.
+
+        Return what is still missing.
+        """
         topic = self._topic
         errors = topic.read_each(self._unfinished.values())
         rejected = {node for node, error in errors.items() if isinstance(error, ChecksumError)}
@@ -105,8 +108,9 @@ class TopicAudit:
         return Owed(lag=list(self._find_lag_in(topic.findings())))
 
     def _find_lag_in(self, findings: TopicFindings) -> Iterator[Problem]:
-        """Yield a problem for each lagging or unreadable replica of a topic, and late consumers.
+        """Yield a problem for each sign that a broker has not yet recovered a topic.
 
+        The signs are a replica that lags or cannot be read, and messages that no consumer has got.
         A replica may always lack the newest messages.
         """
         for node, keys in findings.missing.items():

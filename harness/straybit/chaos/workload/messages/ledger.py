@@ -21,8 +21,9 @@ MAX_QUOTED_BYTES = 40
 
 
 class MessageLedger:
-    """Tracks a topic's logged requests, and which messages are undelivered or already checked.
+    """The log of the workload's requests to a broker's topic, and the status of each message.
 
+    It knows which messages no consumer has got, and which an earlier storm round has checked.
     Hold `lock` from a call of `unsettled` until its result is in the request log, `log`.
     """
 
@@ -30,7 +31,7 @@ class MessageLedger:
         self.log = OperationLog()
         self.lock = threading.RLock()
         self.settled: dict[str, Operation] = {}
-        """The send of each key that an earlier round of a storm has judged."""
+        """For each message that an earlier storm round has checked, the request that sent it."""
         self.awaited: set[str] = set()
         """The acknowledged keys that no consumer has got."""
         self._delivered: set[str] = set()
@@ -54,7 +55,7 @@ class MessageLedger:
         return named
 
     def unsettled(self, messages: Iterable[LoggedMessage]) -> list[LoggedMessage]:
-        """Return those messages that no earlier round of a storm has already checked.
+        """Filter a broker's messages, and keep those that no earlier storm round has checked.
 
         A checked message that is now at another offset is returned, too, and is checked again.
         """
@@ -83,7 +84,10 @@ class MessageLedger:
                 self.awaited.discard(message.key)
 
     def undelivered(self, keys: Iterable[str]) -> set[str]:
-        """Return those message keys that no consumer has received, acknowledged or not."""
+        """Return the keys of those given broker messages that no consumer has received yet.
+
+        It does not matter whether the broker has acknowledged them.
+        """
         with self.lock:
             return {key for key in keys if key not in self._delivered}
 
@@ -96,8 +100,9 @@ class MessageLedger:
                 del self.settled[message.key]
 
     def settle_until(self, event: int) -> None:
-        """Mark the messages sent before an event number as checked; drop them from the request log.
+        """Drop a finished storm round's broker messages from the request log, as already checked.
 
+        These are the messages whose sends ended before the event number `event`.
         A send stays in that log if any of its messages is undelivered. No read may be in progress.
         """
         with self.lock:
@@ -124,12 +129,12 @@ class MessageLedger:
 
 
 def at_position(key: str, position: Position | None) -> LoggedMessage:
-    """Return a message's entry for the request log, with its partition and offset if known."""
+    """Return the record of a broker's message: its key, and its partition and offset if known."""
     return LoggedMessage(key) if position is None else LoggedMessage(key, *position)
 
 
 def _has_moved(message: LoggedMessage, send: Operation) -> bool:
-    """Return whether a message is now at another offset than the broker acknowledged.
+    """Return whether a broker now has a message at another offset than it reported on sending.
 
     This relies on the keys of a batch having consecutive numbers.
     """

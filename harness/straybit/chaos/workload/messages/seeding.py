@@ -79,8 +79,9 @@ def _create(topic: Topic, node: str) -> Iterator[str]:
 
 
 def _find_copies(topic: Topic) -> list[str]:
-    """Find the broker nodes that keep a replica of a topic; return why any cannot show it.
+    """Find out, before a fault, which broker nodes keep a replica of the test's topic.
 
+    Return a line for each such node that cannot be read or lacks messages, or one if none exists.
     A node is left out only if it says that it keeps no replica.
     """
     layout = topic.layout

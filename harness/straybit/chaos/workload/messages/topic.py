@@ -48,7 +48,7 @@ class NoCopyError(OSError):
 
 @dataclass
 class LogReading:
-    """The progress of reading a topic's log through one node, and the message `keys` seen.
+    """A cursor for reading a broker's topic through one node, with the message keys seen so far.
 
     A probe reads only as far as the `wanted` messages.
     Since it reads the same messages again and again, it logs only the values that nobody sent.
@@ -110,7 +110,7 @@ class Topic(UniqueValues):
         return StoreLog(self.layout, self.operations())
 
     def findings(self) -> TopicFindings:
-        """Return the checker's results on the topic's messages, from the requests so far."""
+        """Analyze the requests to a broker's topic so far, such as for lost or changed messages."""
         return TopicFindings(self.layout, self.operations())
 
     @contextmanager
@@ -209,7 +209,10 @@ class Topic(UniqueValues):
         return len(received)
 
     def ask_for_backlog(self, nodes: Sequence[str]) -> None:
-        """Ask broker nodes in turn whether undelivered messages are left; log the first answer."""
+        """Ask a broker whether the topic still has messages for its consumers, and log the answer.
+
+        The nodes are asked in turn, until one answers.
+        """
         for node in nodes:
             with suppress(Exception):  # the log has it
                 self._ask_for_backlog(node)
@@ -263,7 +266,7 @@ class Topic(UniqueValues):
         return errors
 
     def new_reading(self, node: str, stage: TrialStage) -> LogReading:
-        """Return a cursor for reading a topic's log through a node, from the start.
+        """Return a cursor for reading a broker's topic through a node, from the first message.
 
         In a storm, it skips the messages that earlier rounds have checked.
         """
@@ -305,8 +308,9 @@ class Topic(UniqueValues):
 
     @override
     def keys_for_rot(self) -> list[str]:
-        """Return the keys of messages that bit rot may target, since they will be read later.
+        """Return the keys of the broker messages whose stored bytes bit rot may damage.
 
+        These messages will be read later, so the damage can show.
         In a queue, this sends new messages, which no consumer has fetched.
         """
         if not self.layout.is_queue:

@@ -1,4 +1,4 @@
-"""The producers and the consumers of a topic. Each node has one of both."""
+"""The producers and the consumers of a topic. Each node has one of each."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAX_BATCH_S = 0.3
 MESSAGE_BYTES = 200
 """The bytes that a message counts towards `max_megabytes`, with headers and its delivery."""
 STORM_SHARE = 0.85
-"""The share of its allowed data that a storm plans with, since its last round ends late."""
+"""The share of its limit of bytes that a storm plans to use, since its last round ends late."""
 RESERVE = 500
 LIGHT_RESERVE = 10
 """How many messages the consumers leave in a queue without extra load; see `RESERVE`."""
@@ -151,9 +151,10 @@ class Consumers:
             pacer.close()
 
     def favour(self, node: str, keys: Iterable[str]) -> None:
-        """Let only one node's consumer receive for now, until it has got certain messages.
+        """Pause a topic's consumers on all other nodes, so that one node delivers certain messages.
 
         Those are the given messages, and all acknowledged ones that are still undelivered.
+        The pause has a time limit.
         """
         ledger = self._topic.ledger
         with ledger.lock:

@@ -84,9 +84,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def resumed(self) -> Self:
-        """Return a workload that keeps using this topic, for a trial on a system already broken.
+        """Return a broker workload for a trial that begins after the system has already broken.
 
-        If earlier messages were harmed, only new ones must survive.
+        It keeps using the same topic. If earlier messages were harmed, only new ones must survive.
         """
         workload = type(self)(self.store, self.clock) if self.topic.findings().wrong_nodes else self
         layout = layout_for_next_round(self.layout, first_event=workload.layout.first_event)
@@ -119,9 +119,9 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def follow_flip(self, receiver: str) -> None:
-        """Have the node that received a flip deliver a queue's latest messages to its consumer.
+        """Consume a queue's latest messages through the node that received a flipped write.
 
-        A queue delivers each message once, from only one of its replicas.
+        A queue delivers each message once, from one replica, so another node would hide the damage.
         """
         for node in self.layout.writers if self.layout.is_queue else ():
             if node in (receiver, f"{receiver}#1"):  # the first replica has both names
@@ -216,7 +216,7 @@ class Messages(ValueWriter, TrafficProbe, SpotChecker, FlipFollower, SurvivorWat
 
     @override
     def find_new_harm(self) -> Iterator[str]:
-        """Yield a line for each replica of a topic that has lost messages since the last trial.
+        """Describe each replica of a broker's topic that has lost messages since the last trial.
 
         A queue is not checked, since that trial's final check has emptied it.
         """

@@ -24,8 +24,9 @@ NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
 
 
 class KindSender:
-    """Probes whether a store's nodes take one kind of request, on keys that no checker judges.
+    """A probe of whether a store's nodes accept one kind of request, such as a delete.
 
+    It uses keys of its own, which are not checked for lost data.
     Calling an instance makes one attempt through each of the given nodes.
     An attempt has to reach every server behind its node, so it is several requests in a row.
     With `is_fresh`, each key has no value yet, so a put overwrites nothing.

@@ -30,7 +30,7 @@ MAX_MASKED_BYTES = 4096
 
 
 class HotKey:
-    """A key that the mixed workload overwrites, and the values that it has had.
+    """A hot key, which the workload overwrites several times, and the values that it has had.
 
     Each value is unique. So is the size of each padded value, which identifies it in a listing.
     """
@@ -84,7 +84,10 @@ class HotKey:
         return f"{len(body):,} bytes with the digest {digest} ({beginning}...)"
 
     def name_of_size(self, size: int) -> str:
-        """Return the label of the key's value that has a listed size, or else the size as text."""
+        """Identify a hot key's value by its size in a listing, and return its label, such as `v7`.
+
+        If no value has that size, return the size as text.
+        """
         return self._names.get(size, f"{size:,} bytes")
 
 
@@ -135,10 +138,10 @@ class KeyPool:
         return dice.choice([hot, self.last_written or hot])
 
     def take_cold(self) -> HotKey | None:
-        """Choose a *cold* key for its second and last write, or return None if none is left.
+        """Choose a key to overwrite or delete during a fault, or return None if none is left.
 
-        A cold key is one that the mixed workload wrote once, and then left alone until a fault.
-        Call `end_write` afterwards.
+        It is a *cold* key: one that the workload wrote once before the fault, and then left alone.
+        This is its last write. Call `end_write` afterwards.
         """
         with self._lock:
             return self._begin_write(self.cold.pop(0)) if self.cold else None
@@ -163,15 +166,15 @@ class KeyPool:
                 self.cold.append(key)
 
     def names_in_use(self) -> set[str]:
-        """Return the mixed workload's keys that are being written, or reserved for a later write.
+        """Return the names of the store keys whose values the mixed workload may still change.
 
-        The reserved ones get that write during a fault.
+        These are being written now, or are reserved for a write during a fault.
         """
         with self._lock:
             return {key.name for key in (*self.cold, *self._writers)}
 
     def neighbours(self, key: HotKey) -> list[HotKey]:
-        """Return the mixed workload's keys that one listing shows together with a given key.
+        """Return the group of hot keys that a store lists together with a given one, by prefix.
 
         Their names differ only in the last character.
         """
@@ -185,7 +188,7 @@ class KeyPool:
             self._hot_since.pop(key, None)
 
     def retire_hot(self) -> int:
-        """Stop writing the current hot keys, and return the number that the next key will get."""
+        """Stop writing the current hot keys, and return how many keys have been created so far."""
         with self._lock:
             self._writes_left.clear()
             self._hot_since.clear()

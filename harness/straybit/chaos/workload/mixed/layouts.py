@@ -13,8 +13,9 @@ from straybit.chaos.workload.protocol import NotReadyError, Opening
 
 
 def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
-    """Return which nodes the mixed workload should write and read, for a store or each shard.
+    """Find out through which nodes the workload can write and read a store's hot keys.
 
+    Return one record of such nodes for the store, or one for each of its shards.
     Raises NotReadyError if the store loses data without a fault, and TargetError for a wrong
     description.
     """

@@ -86,7 +86,7 @@ class KeyRequests:
 
 
 class LoggedKeys:
-    """Some hot keys of one store, and the log of all requests about them."""
+    """The hot keys that a workload uses in one store, and the log of its requests for them."""
 
     def __init__(self, store: Store, name: str, clock: WorkloadClock) -> None:
         self.store = store

@@ -30,7 +30,7 @@ SAMPLE_SIZE = 4
 
 
 class HotKeyRounds:
-    """Tracks which hot keys belong to the current round of a storm, or to a single trial."""
+    """Tracks which hot keys each round of a storm must check. A single trial is one round."""
 
     def __init__(self, keys: LoggedKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)
@@ -125,9 +125,10 @@ def _is_write(operation: Operation) -> bool:
 
 
 def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
-    """Return the part of a logged request that concerns the given hot keys, or None.
+    """Filter a logged request by hot key: return None unless it used one of the given keys.
 
-    A listing of several keys is cut down to those. Any other request is returned whole.
+    A request that listed several keys is returned with only the given ones.
+    Any other request is returned unchanged.
     """
     request = operation.request
     if not isinstance(request, List):
@@ -138,9 +139,9 @@ def _restrict(operation: Operation, names: Collection[str]) -> Operation | None:
 
 
 def _as_plain_write(write: Operation) -> Operation:
-    """Return a logged write without its compare-and-set condition, for later storm rounds.
+    """Convert a logged compare-and-set into a plain write, for a storm's later rounds to check.
 
-    Its own round has judged the condition, so only the effect matters.
+    The round that sent it has checked its condition, so only the written value still matters.
     """
     request = write.request
     if isinstance(request, PutIf):

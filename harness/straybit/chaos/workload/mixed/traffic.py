@@ -37,7 +37,7 @@ Stores keep small objects in their metadata: Garage up to 3 kB, and MinIO up to 
 """
 TWO_PARTS_SHARE = 0.03
 COLD_SHARE = 0.2
-"""The share of writes that go to cold keys, which otherwise rest."""
+"""The share of writes that go to cold keys, which get only two writes each."""
 
 WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
 """The timeouts of the writing clients; each node gets a client with each.
@@ -51,7 +51,7 @@ The others all hang in writes if their node is cut off.
 """
 MIN_TIMEOUT_IN_READS = 30
 MIN_NODES = 3
-"""A store with fewer nodes gets more clients for each, as many in all as this many nodes."""
+"""A store with fewer nodes than this gets as many clients as one with this many."""
 MIN_BALANCERS = 9
 """The same as `MIN_NODES`, for nodes that are balancers in front of several servers.
 
@@ -78,7 +78,7 @@ class Pace:
         self._clients = clients
 
     def adapt_to(self, took_s: float) -> None:
-        """Adjust the clients' request rate to the time that the latest request took.
+        """Update the average duration of a request, which sets the pace of the workload's clients.
 
         A single request that a fault delayed changes the rate only a little.
         """
@@ -222,7 +222,10 @@ class _Client:
         return True
 
     def _write(self, kind: Kind, key: HotKey, *, makes_cold: bool = False) -> None:
-        """Write a hot key with a given kind of request, or a plain put if that cannot apply."""
+        """Write or delete a hot key in the store, with the given kind of request.
+
+        A plain put replaces a compare-and-set of an unknown value, or a delete of a protected key.
+        """
         expected = key.last_value if kind is Kind.IF_MATCH else None
         lacks_condition = kind is Kind.IF_MATCH and expected is None
         if lacks_condition or (kind is Kind.DELETE and not key.may_be_deleted):

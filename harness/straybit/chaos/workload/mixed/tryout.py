@@ -30,7 +30,7 @@ RETRY_INTERVAL_S = 1.0
 
 
 class _IgnoredError(OSError):
-    """Raised if the store acknowledges an operation, but does not do what it asks for."""
+    """Raised if a store reports success for a request, such as a delete, that had no effect."""
 
 
 @dataclass(frozen=True)
@@ -124,10 +124,12 @@ class _Tryout:
     def require_excuse(
         self, kind: Kind, error: Exception, *, cut_off: Collection[str]
     ) -> Exception | None:
-        """Raise TargetError if a kind of request that used to work now fails for no reason.
+        """Decide whether a store may fail a kind of request, such as a delete, that once worked.
 
-        Return the error if there is a reason, and None if the request works again.
-        A store may refuse it while a node is down. At its quota, a store refuses plain puts, too.
+        Return None if the request works again, and the error if the failure is excusable.
+        Otherwise, raise TargetError.
+        A store may refuse the request while a node is down.
+        At its quota, it refuses plain puts, too.
         """
         if isinstance(error, _IgnoredError):
             is_excused = kind in _MAY_LAG

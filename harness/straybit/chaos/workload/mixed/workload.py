@@ -165,7 +165,7 @@ class HotKeys(Workload):
 
     @override
     def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
-        """Read the hot keys that are still unconfirmed after a recovery, once more.
+        """After a recovery, reread the hot keys on whose values the nodes have yet to agree.
 
         This is repeated until each key has a stable value on all nodes, or has shown harm.
         """
@@ -196,9 +196,10 @@ class HotKeys(Workload):
         )
 
     def _fence(self, audit: Audit) -> float:
-        """Prove with a new write that all replicas have caught up with the earlier writes.
+        """Check that a store's replicas have caught up, by writing a new key and reading it back.
 
-        Return the event number after which a stale read counts as harm, or infinity without proof.
+        Return the number of the logged event after which a stale read counts as harm.
+        Return infinity if that has not been proved.
         """
         store = self.store
         may_fence = audit.has_recovered and not audit.down and self.layout.overdue_from is None
@@ -212,7 +213,10 @@ class HotKeys(Workload):
         return check_keys(HotKeyLog(self.layout, self.operations()))
 
     def _read_pending(self) -> bool:
-        """Read the hot keys still unconfirmed after a recovery; return whether any read worked."""
+        """After a recovery, reread the hot keys whose final values are still in doubt.
+
+        Return whether any read was answered.
+        """
         since = next_event()
         # In the same order, a few keys that cannot be read would always hide those behind them.
         shuffled = {

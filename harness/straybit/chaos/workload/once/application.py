@@ -91,7 +91,10 @@ class ApplicationSurvey:
         return backlog
 
     def conclude(self, delay_s: float) -> Backlog:
-        """Measure how fast an application's workers finish writes, and save that in its store."""
+        """Measure how many writes a second an application's background workers can finish.
+
+        The result is returned, and kept in the `Store` object that stands for the application.
+        """
         store, keys = self._store, self.keys
         backlog = self._measure_workers(delay_s)
         store.backlog = backlog
@@ -109,7 +112,10 @@ class ApplicationSurvey:
             raise TargetError(self._store.explain(keys.path, f"no write is acknowledged: {error}"))
 
     def _read(self, only: list[str]) -> Reading:
-        """Read keys through an application, and count each wrong or unreadable one as missing."""
+        """Read the workload's keys through the application, and return which ones are missing.
+
+        A key also counts as missing if its value is wrong, or cannot be read.
+        """
         (reading,) = self.keys.read_everywhere(TrialStage.BASELINE, only).values()
         unshown = {*reading.missing, *reading.unread, *reading.changed}
         missing = tuple(key for key in only if key in unshown)
@@ -157,7 +163,10 @@ class BacklogAudit:
         keys.layout.why_blind = ""
 
     def is_pending(self, missing: set[str], *, is_late: bool) -> bool:
-        """Return whether to read an application's data again, given the keys still missing."""
+        """Return whether writes that an application lacks after a recovery may still appear.
+
+        If so, its data is read again.
+        """
         layout, now = self._keys.layout, self._keys.clock.now()
         layout.late = {key: clause for key, clause in layout.late.items() if key in missing}
         if len(missing) < self._fewest:
@@ -196,16 +205,16 @@ class BacklogAudit:
         return {*reading.missing, *reading.unread, *reading.expired}.issuperset(keys)
 
     def _is_stalled(self, missing: Collection[str]) -> bool:
-        """Return whether an application has not recovered, or lacks even the newest write to it.
+        """Return whether an application seems stuck: it is not back, or lacks the newest write.
 
-        Little is known then about whether its other missing writes are lost.
+        straybit then cannot tell whether its other missing writes are lost, or only delayed.
         """
         return not self._has_recovered or self._keys.acknowledged[-1] in missing
 
     def _find_late(self, missing: Collection[str]) -> Mapping[str, str]:
-        """Return the missing writes that may still be queued for an application's workers.
+        """Return the writes that an application lacks, but may still have in its job queue.
 
-        Each key comes with where it waits.
+        The result maps the key of each to a phrase that says where it waits.
         A write that was finished before the fault cannot be late.
         """
         backlog = self._backlog

@@ -1,4 +1,4 @@
-"""Read the keys that are written once around a backup. `checkers/restores.py` judges the result."""
+"""Read the write-once keys before and after a backup. `checkers/restores.py` judges the result."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ class BackupWitness:
         return nowhere.union(*owed.values())
 
     def describe_survivors(self) -> str:
-        """Return a line if a node still has the workload's writes after its data was destroyed."""
+        """Check that the workload's data was really erased before a backup is restored.
+
+        Return a sentence that names a node which still has some of it, or an empty string.
+        """
         holdings = self._keys.read_everywhere(TrialStage.INTERLUDE)
         acknowledged = self._keys.so_far().promised.keys()
         for node, reading in holdings.items():
@@ -47,7 +50,7 @@ class BackupWitness:
 class BackupFollower(ValueWriter):
     """A workload that can take part in a test of backup and restore, the fault `Disaster`.
 
-    Its checker must know which writes the recorded backup need not have.
+    The code that judges its data must know which writes the backup need not contain.
     """
 
     @abstractmethod

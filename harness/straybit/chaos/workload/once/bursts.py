@@ -35,7 +35,7 @@ A client that rests joins with its next burst.
 """
 MAX_RUSH_BYTES = 1_000_000
 HEAD_START_S = 10.0
-"""How many seconds a storm's load may be ahead of an even spread of its data."""
+"""By how many seconds a storm's load may be ahead of writing its bytes at an even rate."""
 STORM_TIMEOUT_S = 2.0
 """The time limit for a write of the load in a storm.
 
@@ -110,7 +110,7 @@ class Bursts:
         return has_bytes_left and not self._is_ahead(MAX_RUSH_BYTES)
 
     def _is_ahead(self, margin_bytes: int) -> bool:
-        """Return whether a storm's writes are using up their data limit ahead of schedule."""
+        """Return whether a storm's extra writes would reach their limit of bytes before it ends."""
         load, storm_s = self._load, self._conditions.storm_s
         if not storm_s or load.rate is not None:
             return False
@@ -134,9 +134,9 @@ class Bursts:
         return now >= self._rests_from
 
     def _take(self, number: int) -> bool:
-        """Reserve one write from the quota of a burst of extra load; return False if none is left.
+        """Count one more write in a burst of load, or return False if the burst has had its share.
 
-        Writes that earlier bursts did not send are not made up for.
+        A burst does not make up for writes that earlier ones did not send.
         """
         with self._lock:
             self._sent = max(self._sent, math.floor(number * self._per_burst))

@@ -63,7 +63,7 @@ class Filler:
         on_each(run_client, range(self._log.clients), self._clock)
 
     def find_keepers(self, nodes: Sequence[str], position: int) -> list[str]:
-        """Trim the nodes' replication logs, and return the nodes that still have `position`.
+        """Ask nodes to trim their replication logs; return those that still have a given position.
 
         Raises OSError and EndlessLogError.
         """

@@ -90,9 +90,10 @@ class UniqueKeys(UniqueValues):
         return [*self.older, *self.acknowledged]
 
     def operations(self) -> list[Operation]:
-        """Return the workload's logged requests so far.
+        """Return the workload's logged requests so far, including those of the extra write load.
 
-        This also records for the checkers which keys straybit has deleted to make room.
+        This also records which keys straybit has deleted to free space.
+        Those do not count as lost.
         """
         operations = self.log.operations()
         if load := self._load_log.operations():
@@ -102,11 +103,11 @@ class UniqueKeys(UniqueValues):
         return operations
 
     def so_far(self) -> StoreLog:
-        """Return the workload's requests so far as a `StoreLog`, which checkers can query."""
+        """Return the workload's writes and reads so far, as an object for finding lost writes."""
         return StoreLog(self.layout, self.operations())
 
     def steady_so_far(self) -> StoreLog:
-        """Return the workload's requests so far as a `StoreLog`, without the extra write load."""
+        """Return the workload's regular writes and reads so far, without the extra write load."""
         if self.store.load is None:
             return self.so_far()
         return StoreLog(self.layout, self.log.operations())
@@ -338,7 +339,10 @@ class UniqueKeys(UniqueValues):
     # -- keys of other trials ----------------------------------------------------------------------
 
     def owe_no_more(self) -> None:
-        """Decide which writes the current storm round checks; later writes go to the next round."""
+        """Fix the set of writes that the current storm round will read back.
+
+        Writes that end later are checked in the next round.
+        """
         self.layout.owed_until = next_event()
         log = self.so_far()
         unanswered = [key for key, put in log.due.items() if put.status is Status.UNKNOWN]

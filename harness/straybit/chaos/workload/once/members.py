@@ -18,8 +18,9 @@ class MemberFollower(Capability):
 
     @abstractmethod
     def admit(self, node: str) -> Newcomer | None:
-        """Start expecting the workload's data on a node that has joined the store.
+        """Start checking that a node which has joined the store gets the workload's data.
 
+        Return the object that checks this.
         Return None if that node's own replica cannot be read.
         """
 
@@ -105,7 +106,8 @@ class Newcomer:
     def _find_shard(self, log: StoreLog, holdings: Mapping[str, Reading], shown: set[str]) -> None:
         """Record which shards a newly joined node replicates, judging by the writes that it has.
 
-        A node with one write of a shard follows that shard's replication log, and so must get all.
+        A node with one write of a shard follows its replication log,
+        and so must get all writes of that shard.
         """
         holders = {}
         for writer, nodes in log.layout.holders.items():

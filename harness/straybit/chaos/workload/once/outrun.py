@@ -35,7 +35,7 @@ class LogOutrunner(Capability):
 
     @abstractmethod
     def plan_outrun(self, *, away: Sequence[str], peers: Sequence[str], max_bytes: float) -> Outrun:
-        """Return an `Outrun`, which writes until the absent replicas need a full resync."""
+        """Return an object that keeps writing until absent replicas must resync all their data."""
 
 
 class Outrun:
@@ -61,7 +61,7 @@ class Outrun:
         self._error = ""
 
     def run(self, is_late: Callable[[], bool], *, patience_s: float) -> list[FullCopy]:
-        """Write until a store's nodes have dropped the replication log that absent nodes need.
+        """Write until a store's live nodes have trimmed the replication log that absent ones need.
 
         Return a record for each absent node. Raises InvalidTrial at a limit of time or data.
         Errors may last for `patience_s`, as they do during an election.

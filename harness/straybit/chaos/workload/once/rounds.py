@@ -22,7 +22,7 @@ SAMPLE_SIZE = 20
 
 
 class KeyRounds:
-    """Carries the keys that the default workload wrote from one round of a storm to the next."""
+    """Archives the workload's write-once keys between storm rounds, and picks some to reread."""
 
     def __init__(self, keys: UniqueKeys) -> None:
         self.archive = Archive(SAMPLE_SIZE)

@@ -73,8 +73,8 @@ def _why_unready(keys: UniqueKeys, holdings: Mapping[str, Reading]) -> str:
 def adopt_oldest_writes(keys: UniqueKeys) -> None:
     """Make a trial also check the writes of earlier trials, if the store still has them.
 
-    Call this after `seed`. If a reset or an earlier fault has erased any of them, this trial's
-    first writes take their place.
+    Call this once the trial's first keys are written. If a reset or an earlier fault has erased
+    any of the earlier writes, later trials check those first keys instead.
     """
     path = keys.path
     is_costly = path.reads_singly and not keys.layout.is_application  # which keeps only a few
@@ -95,7 +95,7 @@ def adopt_oldest_writes(keys: UniqueKeys) -> None:
 
 
 def why_unseen(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
-    """Return why the nodes' reads do not match the workload's writes so far, or ""."""
+    """Describe how a store's nodes fail to return the workload's writes, or return ""."""
     owed = find_owed(log, holdings)
     for node, reading in holdings.items():
         if reading.changed:
@@ -113,9 +113,10 @@ def why_unseen(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
 
 
 def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
-    """Return a line if a store has lost some writes without any fault, but kept others.
+    """Describe the writes that a store has lost before any fault, or return an empty string.
 
-    A mistake in the description would instead hide all writes, or all through some node.
+    It only counts as a loss if the store has kept other writes.
+    A mistake in the description would hide all writes, or all those sent through some node.
     """
     answers = [reading for reading in holdings.values() if not reading.unread]
     has_replica = any(reading.node in log.layout.replicas for reading in answers)
@@ -131,7 +132,10 @@ def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
 
 
 def describe_loss(log: StoreLog, keys: Sequence[str], *, place: str) -> str:
-    """Return a message that a store has lost writes without a fault, on the nodes in `place`."""
+    """Return the error message for writes that a store has lost without any fault.
+
+    `place` says where they are missing: a node's name, or `every node`.
+    """
     lost = [log.promised[key] for key in keys]
     verb = "is" if len(lost) == 1 else "are"
     return (

@@ -60,7 +60,7 @@ class Survey:
             raise TargetError(self._store.explain(self._path, problem, advice=advice))
 
     def _find_loss_on_replica(self) -> str:
-        """Return a line if a replica has lost some writes without a fault, or "".
+        """Describe the writes that a replica has lost without a fault, or return an empty string.
 
         A node that lacks a few writes counts as a replica, and not as a shard, if it gets all later
         ones.
@@ -90,7 +90,10 @@ class Survey:
         return ""
 
     def reach(self) -> dict[str, set[str]]:
-        """Map each node that has taken writes to the nodes that return any of those writes."""
+        """Return, for each node, the nodes that can read at least one write sent through it.
+
+        Nodes that have accepted no write are left out.
+        """
         promised = self._keys.so_far().promised
         reach = defaultdict(set)
         for node, reading in self._holdings.items():
@@ -99,7 +102,7 @@ class Survey:
         return reach
 
     def conclude(self) -> None:
-        """Save which of a store's nodes the test writes have shown to be replicas or shards."""
+        """Record which of a store's nodes returned all test writes, and which only a shard."""
         path, holdings = self._path, self._holdings
         path.is_surveyed = True
         path.early_loss = self.early_loss
@@ -160,7 +163,10 @@ class Survey:
 
 
 def describe_filters(survey: StoreSurvey, node: str) -> str:
-    """Return advice if a replica or its upstream node leaves data out of replication, or ""."""
+    """Return advice if replication filters keep some data from reaching a node, or else "".
+
+    The filters may be set on that node, or on the one that it replicates from.
+    """
     upstream = survey.nodes[node].follows if node in survey.nodes else ""
     for name in filter(survey.nodes.__contains__, (node, upstream)):
         if filters := survey.nodes[name].filters:
@@ -183,7 +189,10 @@ def _are_complete(holdings: Mapping[str, Reading]) -> bool:
 
 
 def _find_holders(log: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, set[str]]:
-    """Map each node that has taken writes to the nodes that return all of those writes."""
+    """Return, for each node, the nodes that can read every write sent through it.
+
+    Nodes that have accepted no write are left out.
+    """
     holders = {write.node: set(holdings) for write in log.promised.values()}
     for node, reading in holdings.items():
         for key in (*reading.missing, *reading.unread, *reading.expired):

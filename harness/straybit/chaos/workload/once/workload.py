@@ -67,7 +67,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         super().__init__(store, self.keys.layout, clock)
         self._exposed: Sequence[str] = ()
         self._changes = 1
-        """One more than the number of times that a node's answers changed when they were reread."""
+        """How often a node's answers changed when its keys were read again, plus one."""
         self._suspects: set[str] = set()
         """The keys that some replica lacked in the latest pass of the audit."""
         self._rounds = KeyRounds(self.keys)
@@ -238,11 +238,12 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def find_lag(self, fault_at: float, *, since: float) -> Iterator[Problem]:
-        """Yield a problem for each node that lacks a write from before `since`, or is unreadable.
+        """Read a store during a trial, and yield a problem for each lagging or unreadable node.
 
-        If each key takes a request, only those written around the fault are read. The others are
-        left to the trial's final read-back, or a trial would slow down with each fault. So are all
-        writes through an application, whose workers may have a backlog.
+        A node lags if it lacks a write from before the time `since`.
+        If each key takes a request, only those written around the fault are read.
+        The others are left to the trial's final read-back, or a trial would slow down with each
+        fault. So are all writes through an application, whose workers may have a backlog.
         """
         if self.layout.is_application:
             return
@@ -262,10 +263,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
 
     @override
     def is_lost_everywhere(self, before: float) -> bool:
-        """Return whether all nodes answer, and all lack a write acknowledged before a given time.
+        """Return whether a write that was acknowledged before a given time is lost on all nodes.
 
-        For an application, this is false: only the final read-back can tell a lost write from one
-        that its workers have yet to finish.
+        This is false if any node does not answer. It is also false for an application:
+        only the final read-back can tell a lost write from one that its workers have yet to finish.
         """
         if self.layout.is_application:
             return False
@@ -343,7 +344,7 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return Owed(lag=lag, is_pending=backlog.is_pending(missing, is_late=is_late) or may_answer)
 
     def _confirmed_ledger(self) -> LedgerFindings:
-        """Return which writes are intact or lost, after rereading the keys that were in doubt.
+        """Reread doubtful keys after a recovery, and return which writes are intact or lost.
 
         A read-back that looks good may have reached only good replicas by luck.
         """
@@ -374,9 +375,9 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*keys[:1], *keys[-1:]] if self.keys.path.reads_singly else keys
 
     def _find_lag_in(self, ledger: LedgerFindings, audit: Audit) -> list[Problem]:
-        """Return problems for nodes that are unreadable, or lack writes from before recovery.
+        """Return a problem for each node that lacks older writes after a recovery, or fails reads.
 
-        A replica may always lag behind on newer writes.
+        Those are the writes from before the recovery began. A replica may always lag on newer ones.
         """
         problems = []
         if any(write.ended < audit.since for write in ledger.lost):
@@ -402,7 +403,10 @@ class WriteOnce(BackupFollower, TrafficProbe, SpotChecker, Rusher, MemberFollowe
         return [*lines, *self.describe_new_losses(holdings)]
 
     def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
-        """Describe the lost or changed writes in the given reads that no trial has reported."""
+        """Describe the workload's writes that nodes have lost or changed since the last trial.
+
+        Damage that a trial has already reported is left out.
+        """
         ledger = check_ledger(self.keys.so_far())
         blind = ledger.unverified if self.layout.why_blind else ()
         known = {write.key for write in (*ledger.lost, *ledger.changed, *ledger.late, *blind)}

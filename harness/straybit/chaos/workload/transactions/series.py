@@ -48,12 +48,12 @@ class Series:
 
     @property
     def written(self) -> list[int]:
-        """The keys of the stored lists to which any transaction has tried to append."""
+        """The keys of the lists of numbers to which the workload's transactions tried to append."""
         with self._lock:
             return list(self._appends)
 
     def draw(self, dice: random.Random, *, may_write: bool) -> list[_Step]:
-        """Return the random list reads and appends of a new transaction.
+        """Choose the steps of a random transaction: reads of stored lists, and appends to them.
 
         All transactions append to lists in the same order. Otherwise, each deadlock would idle two
         clients until the store notices it, which takes PostgreSQL a second.
@@ -75,7 +75,10 @@ class Series:
         return value
 
     def retire(self, steps: Iterable[_Step]) -> None:
-        """Replace the stored lists that a failed transaction may have left locked with new ones."""
+        """Stop using the stored lists of numbers that a failed transaction may have left locked.
+
+        Later transactions append to new lists instead.
+        """
         with self._lock:
             for key, _ in steps:
                 self._replace(key)
@@ -94,7 +97,10 @@ class Series:
         )
 
     def read_last(self, node: str, keys: Sequence[int]) -> Operation:
-        """Read the transactions' lists back after a recovery. Raises the client's errors."""
+        """After a recovery, read the lists of numbers that the workload's transactions wrote.
+
+        Raises the client's errors.
+        """
 
         def read(connection: Transactor, steps: Sequence[ListStep]) -> Committed:
             return connection.read_lists([name for name, _ in steps])

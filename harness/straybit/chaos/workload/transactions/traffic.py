@@ -39,7 +39,7 @@ REPLICA_READS = 3
 class TransactionClients:
     """The background clients that run transactions on one store.
 
-    `series` returns the object with the stored lists that those transactions currently use.
+    `series` returns the object that chooses and logs the current round's transactions.
     """
 
     def __init__(

@@ -46,8 +46,9 @@ POLL_S = 0.1
 
 
 class Transactions(Workload):
-    """The workload that tests isolation with transactions that read and append to lists.
+    """The workload that tests a store's transaction isolation.
 
+    Its transactions read lists of numbers, and append to them.
     Each round of a storm has lists of its own, so no round leaves any for a later one to read.
     """
 
@@ -157,9 +158,10 @@ class Transactions(Workload):
         )
 
     def _read_pending(self, node: str) -> Sequence[int]:
-        """Read the transaction workload's stored lists that a node has not yet returned in full.
+        """After a recovery, reread through one node the transactions' data that it still lacked.
 
-        Stop at the first error, and return the keys of the lists that are left.
+        That data consists of lists of numbers.
+        Stop at the first error, and return the keys of the lists that were not read.
         """
         keys = self._pending[node]
         with suppress(Exception):  # the log has it
