@@ -90,7 +90,7 @@ class Update(msgspec.Struct, frozen=True, tag=True):
 class ApplicationOutage(Fault):
     """A fault that stops services, and lets the container engine or compose start them again.
 
-    The recovery counts from when all services have been started.
+    The recovery time is measured from the moment when all services have been started.
     """
 
     halts = comes_last = needs_trial = needs_preparation = True
@@ -136,9 +136,9 @@ class ApplicationOutage(Fault):
         return self._change.start() if was_down else ""
 
     def revert(self) -> None:
-        """Start the services that the fault stopped, unless `begin_revert` already has.
+        """Start the services that the fault stopped, unless they have already been started.
 
-        That is needed if an error has ended the trial early.
+        Usually, `begin_revert` has done that, but an error may have ended the trial before it.
         """
         if not is_stopping():
             self.begin_revert()

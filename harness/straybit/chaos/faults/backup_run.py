@@ -49,7 +49,7 @@ _HINTS = (
 
 
 class Interruption(StrEnum):
-    """A fault that can happen in the middle of a backup."""
+    """A way to disturb a running backup: kill nodes, or fill the disk."""
 
     KILL = "kill"
     FULL_DISK = "full disk"
@@ -99,7 +99,7 @@ class BackupRun:
         return self._take_in_peace()
 
     def complete(self, record: BackupRecord, follower: BackupFollower) -> BackupRecord:
-        """Add to a backup's record which of one workload's writes the backup need not contain.
+        """Return a backup's record, extended by the workload's writes that the backup may lack.
 
         These are given as the lag of each replica, and as single keys that are excused.
         """
@@ -113,7 +113,7 @@ class BackupRun:
         return record
 
     def _remember(self, record: BackupRecord) -> _GoodBackup:
-        """Save the details of a successful backup, which the next attempt would overwrite."""
+        """Keep the details of a successful backup, which is restored if a later backup fails."""
         record.folder = self._drill.inspect_folder()
         return _GoodBackup(record, dict(self._lags_s))
 

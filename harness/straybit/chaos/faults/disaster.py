@@ -56,7 +56,7 @@ class Disaster(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 class _Backup(Fault):
     """The first step of a backup-and-restore trial: a fault that only takes the backup.
 
-    It does no lasting harm, but needs a receipt: a load that has overlapped it.
+    It does no lasting harm, but only proves something if the workload wrote while it ran.
     """
 
     is_disruptive = False

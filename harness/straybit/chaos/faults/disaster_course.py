@@ -23,14 +23,14 @@ from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.waiting import waiting_for
 
 AFTERMATH_S = 1.0
-"""How long the workload goes on after the backup, at least."""
+"""The least time for which the workload goes on writing after the backup."""
 
 
 class DisasterCourse:
     """Runs a test of a backup: take it, erase the data, restore it, and restart the services.
 
-    This is also the `RestoreWitness`.
-    In the end, the trial's history and each workload's layout have the backup's `record`.
+    As the `RestoreWitness`, it also reads the data just before and after the restore.
+    It adds the backup's `record` to the trial's history, and to the record of each workload.
     """
 
     run: BackupRun
@@ -53,9 +53,10 @@ class DisasterCourse:
         self._is_lost = self._is_restored = False
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:
-        """Attach a backup's test to its trial's history, which will record backup and restore.
+        """Give a backup-and-restore test the trial's history, in which it records its results.
 
-        If the whole application is restored, also keep the watches of its data outside the stores.
+        If the whole application is restored,
+        also keep the snapshots of its data outside the stores.
         """
         self._history = history
         self._outside_stores = watches if self.drill.is_whole else []
@@ -99,7 +100,7 @@ class DisasterCourse:
     # -- the loss ----------------------------------------------------------------------------------
 
     def _find_watches(self) -> Iterator[tuple[list[DataWatch], int]]:
-        """Yield each object that watches user data which a backup's test will erase and restore.
+        """Yield where each snapshot of the user's data is kept that a restore must be checked with.
 
         Each item is a list of `DataWatch` objects and an index, so that the object can be replaced.
         """
@@ -113,7 +114,7 @@ class DisasterCourse:
     def lose(self) -> None:
         """Kill the nodes and erase their data after a backup, unless that has been done.
 
-        The workload then pauses until the restore has ended, since it would get in its way.
+        The workload then pauses until the restore has ended, so that it cannot disturb the restore.
         """
         if self._is_lost:
             return
@@ -194,7 +195,10 @@ class DisasterCourse:
                 self._own_losses[name] = sum(watch.inspect_empty() for watch in watches)
 
     def inspect_restored(self, *, writer: str, file_count: int) -> None:
-        """Check the user's data right after a backup is restored, and record the file count."""
+        """Compare the user's data with its snapshot right after a backup is restored.
+
+        Also record how many files the restore has brought back.
+        """
         self.record.restored_files = file_count
         for watches, index in self._find_watches():
             watches[index] = RestoredWatch(watches[index], writer)

@@ -29,11 +29,11 @@ class DiskEvent(ABC):
 
     @abstractmethod
     def happen(self) -> None:
-        """Kill the nodes, apply the fault to their disks, and put the proof into `receipts`."""
+        """Kill the nodes, alter their disks as the fault requires, and record each receipt."""
 
 
 class DiskOutage(Fault):
-    """A fault that keeps one node down while the disks of several nodes are changed.
+    """One node's outage during a fault, such as a power failure, that alters several disks.
 
     Each node gets its own fault, since a probe must notice each node's outage.
     """

@@ -73,7 +73,10 @@ class _Replaced(CleanStop):
         self._recreation.start()
 
     def is_superseded(self) -> bool:
-        """Return False: a new container does not cancel a fault that itself replaces containers."""
+        """Return False: this fault stays active when its node gets a new container.
+
+        That would end other faults, but replacing the container is what this one does.
+        """
         return False
 
     def quote_log(self) -> str:

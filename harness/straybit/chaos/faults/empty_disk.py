@@ -122,10 +122,10 @@ class _Holding:
         return [Problem(ProblemKind.BEHIND, sentence, self._node)]
 
     def _find_obtainable(self, unique: UniqueValues, lacked: set[str]) -> set[str]:
-        """Return those of a node's missing keys that some other node still has.
+        """Return the keys that a node with an emptied disk lacks, and could get from another node.
 
-        A write that no node has is lost.
-        The final check of the data reports that; it delays no recovery.
+        A write that no node has is lost. The final check of the data reports that; it delays no
+        recovery.
         """
         unknown = lacked - self._elsewhere
         for peer in unique.layout.readers:

@@ -45,11 +45,11 @@ class Fault(ABC):
     halts = False
     """Whether `services` stop running, so that a restart ends the fault."""
     is_crash = False
-    """Whether `services` lose their memory without warning, so that the moment matters."""
+    """Whether `services` stop without warning, so that writes in progress can be lost."""
     is_slow_to_apply = False
-    """Whether `services` stay down while straybit simulates what would really take no time."""
+    """Whether `services` stay down while straybit simulates an event that really is instant."""
     is_race = False
-    """Whether `services` start together, so that any may exit until its policy starts it again."""
+    """Whether `services` start in no order, so that one may exit until it is restarted."""
     only_delays = False
     """Whether the fault only delays messages, so that nobody needs to read them."""
     is_control = False
@@ -79,9 +79,9 @@ class Fault(ABC):
     flip: Flip | None = None
     """The flip that the proxy performs, if the fault has an id that `straybit replay` accepts."""
     damage: FileDamage | None = None
-    """The damage that the fault does to a file. A trial leads the node to that damage."""
+    """The damage that the fault does to a file. A trial makes the node read the damaged data."""
     own_probe: HealthProbe | None = None
-    """A probe of what only this fault knows, which runs first in each round of the recovery."""
+    """The fault's own check of the recovery, which runs before the other probes each time."""
     examiners: Sequence[Examiner] = ()
     """The examiners that a trial asks for the causes of any harm. The first answer counts."""
     uncounted_s: float = 0.0
@@ -105,13 +105,13 @@ class Fault(ABC):
         """
 
     def enter(self, history: TrialHistory, watches: list[DataWatch]) -> None:  # noqa: B027
-        """Give the fault its trial's history, and the objects that watch the user's files.
+        """Pass the trial's history and the snapshots of the user's files to this fault.
 
         A trial calls this just before `aim`.
         """
 
     def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
-        """Let the fault see what the workload has stored, just before the fault is applied."""
+        """Pass the running workloads to a fault that targets their data, before it is applied."""
 
     @abstractmethod
     def apply(self) -> None:
@@ -139,10 +139,10 @@ class Fault(ABC):
         """
 
     def begin_revert(self) -> str | None:
-        """Begin to remove the fault, with any step that does not count as recovery time.
+        """Do the first part of removing the fault, which must not count as the recovery's time.
 
-        Return None if there is no such step.
-        Otherwise, return how the system made it fail, or an empty string.
+        Return None if the fault has no such part.
+        Otherwise, return why the system under test made that part fail, or an empty string.
         """
         return None
 
@@ -162,9 +162,9 @@ class Fault(ABC):
         return False
 
     def provoke(self, workloads: WorkloadSet | None) -> bool:
-        """Send the traffic that this fault needs to take effect, and return True.
+        """Send the requests that this fault needs to take effect, such as a write to corrupt.
 
-        Return False to leave that to the trial.
+        Return whether the fault does that itself. If not, the trial sends its usual traffic.
         """
         return False
 
@@ -179,18 +179,24 @@ class Fault(ABC):
         return ""
 
     def list_failed_jobs(self) -> Sequence[str]:
-        """Return the one-off services, such as migrations, that failed as the fault ended.
+        """Return the one-off services, such as migrations, that failed when the fault was removed.
 
-        `begin_revert` has run them.
+        `begin_revert` runs these services.
         """
         return ()
 
     def describe_halt(self) -> str:
-        """Return a phrase saying that a trial gave up since no recovery followed this fault."""
+        """Return the report's phrase for a trial that skipped its further faults after this one.
+
+        A trial does so if the system does not recover.
+        """
         return f"the plan stopped after {self.description}"
 
     def quote_log(self) -> str:
-        """Return the end of the log of a service that the fault started, if it may show a cause."""
+        """Return the last log lines of a service that this fault restarted, to explain a failure.
+
+        Return an empty string if they cannot show a cause.
+        """
         return ""
 
     def explain_doubt(self) -> str:
@@ -250,18 +256,18 @@ class FaultLog:
         return periods
 
     def mark_due(self, faults: Iterable[Fault]) -> None:
-        """Record the present time as the planned end of some active faults.
+        """Record that some active faults were scheduled to end now.
 
-        They really end later, since straybit first waits for their effects.
+        They really end later, since straybit first waits for proof that they took effect.
         """
         for fault in filter(self.active.__contains__, faults):
             if self.active[fault].due is None:
                 self.active[fault].due = self._clock.now()
 
     def begin_reverts(self, faults: Iterable[Fault]) -> str:
-        """Begin to remove the active faults, with the steps that do not count as recovery time.
+        """Do the first part of removing each given fault, before the recovery is timed.
 
-        Return the first failure of a fault's `begin_revert`, or "".
+        Return the first failure of a fault's `begin_revert`, or an empty string.
         """
         failures = []
         for fault in list(filter(self.active.__contains__, faults)):

@@ -82,8 +82,9 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
 
 
 def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
-    """Return the load balancers whose every link has a flip that corrupts HTTP bodies.
+    """Return the names of the load balancers that the given flips turn into faulty ones.
 
+    That takes a flip which corrupts HTTP bodies on each link of the balancer.
     A replay command lists these flips instead of the `FaultyBalancer` itself.
     """
     changed = [set(find_changed_bodies(flips, direction).links) for direction in Direction]

@@ -38,9 +38,9 @@ AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
 
 @runtime_checkable
 class AttachedLinks(Protocol):
-    """The interface of an application's links that straybit has discovered from live traffic.
+    """An interface for looking up the links that straybit has found in an application's traffic.
 
-    It adds sets of links, their protocols, and suggestions for flips.
+    It resolves the names of sets of links, knows their protocols, and suggests flips.
     """
 
     def link_set(self, link: str) -> LinkSet | None:
@@ -56,8 +56,9 @@ class AttachedLinks(Protocol):
         """
 
     def suggest_flip(self, missed: Flip) -> str:
-        """Suggest a flip that fits the traffic seen so far, for one that matched no message.
+        """Suggest another flip to the user, after one has found no message to corrupt.
 
+        The suggestion is based on the traffic seen so far.
         Return a sentence, or an empty string.
         """
 
@@ -178,7 +179,10 @@ def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) 
 
 
 def _as_text(value: object) -> str:
-    """Format the value of a fault's attribute for a flip id. A list is joined with commas."""
+    """Format an argument of a fault as text, for the id with which a flip is replayed.
+
+    A list is joined with commas.
+    """
     if isinstance(value, list | tuple):
         return ",".join(map(str, value))
     return str(value)
@@ -246,9 +250,9 @@ def _kind_of(aim: Aim) -> str | None:
 
 
 def _as_it_travels(flip: Flip, links: Links, wire: str) -> Flip:
-    """Return a flip with its direction, up or down, set to that of the message it targets.
+    """Return a flip whose direction, up or down, is the one in which its message travels.
 
-    This only changes a flip whose link names groups of nodes by their roles.
+    This only changes a flip whose link has a group of nodes at one end, and no port.
     """
     link_set = links.link_set(str(flip.link)) if isinstance(links, AttachedLinks) else None
     if link_set is None or not link_set.by_role:

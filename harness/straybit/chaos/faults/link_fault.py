@@ -21,7 +21,7 @@ from straybit_faults.wire import Direction
 
 
 def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:
-    """Return whether a proxy fault acts on chosen messages, and not on a whole connection."""
+    """Return whether a fault in the proxy hits single messages, and not a whole connection."""
     return "message" in attributes or issubclass(TOXICS.get(kind, object), Content)
 
 
@@ -103,9 +103,9 @@ class LinkFault(Fault):
         return reason
 
     def _without_ack_of_front_proxy(self, receipt: Receipt) -> Receipt:
-        """Clear the delivery time of a flipped reply if another proxy stands before its receiver.
+        """Remove the delivery time from a flipped reply's receipt if it passes a second proxy.
 
-        Only that proxy has then acknowledged the reply, which does not prove that it arrived.
+        The acknowledgement then came from that proxy, and does not prove that the reply arrived.
         """
         if not self._system.backend.fronted or receipt.direction == Direction.UP:
             return receipt

@@ -31,10 +31,11 @@ That uses up the space left in the last block of a store's log file.
 
 
 def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) -> Iterator[str]:
-    """Yield a sentence for each sign of a full disk in the replies to the workload's requests.
+    """Describe each sign of a full disk in a store's replies to the workload's requests.
 
-    Failures count only for a node that had none before, unless their status is new and says why.
-    That status counts even if the workload has then made room, and sent the write again.
+    Failed requests are a sign only on a node that had none before the disk was filled.
+    The HTTP status 507 is a sign on any node, unless it was also seen before.
+    It counts even if the workload has then made room, and sent the write again.
     """
     full = [write for write in log if write.http.status == HTTPStatus.INSUFFICIENT_STORAGE]
     if full and all(write.ended >= filled_at for write in full):
@@ -128,8 +129,8 @@ class NoSpace(Fault):
     def revert(self) -> None:
         """End a full-disk fault: free the space, and start the nodes that have crashed.
 
-        Also look once more for a sign that a node ran out of space.
-        After a failed expectation, nobody has waited for one.
+        Also look once more for a sign that a node ran out of space,
+        since the trial does not wait for one if an assertion of the test has failed.
         """
         self._disks.make_room()
         self._sign = self._sign or self._disks.sign_of_no_space(self._began, is_alone=False)
@@ -137,9 +138,9 @@ class NoSpace(Fault):
         self._start_crashed()
 
     def _start_crashed(self) -> list[Problem]:
-        """Start the nodes that a full disk has made exit.
+        """Start the nodes that have crashed because their disk was full.
 
-        This runs as a probe that reports no problems, since such a node may take a while to exit.
+        Such a node may take a while to exit, so this runs repeatedly, as a probe that never fails.
         """
         if self._starts_left and self._disks.start_crashed():
             self._starts_left -= 1

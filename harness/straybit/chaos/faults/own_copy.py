@@ -24,7 +24,7 @@ SLOWDOWN = 3
 
 
 class CopyEvidence(Enum):
-    """How straybit knows that a newly added node stores data itself, and does not ask its peers."""
+    """The kind of proof that a newly added node stores data itself, and does not just relay it."""
 
     NONE = auto()
     FILES = auto()

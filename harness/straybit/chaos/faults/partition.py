@@ -148,9 +148,9 @@ class LinkChooser:
         return list(dict.fromkeys(chosen))
 
     def cut_off(self, names: Sequence[str]) -> tuple[str, ...]:
-        """Return the services that a network partition isolates, given the names that define it.
+        """Return the services that a network partition cuts off from the rest.
 
-        For the name of a link, that is its callee.
+        `names` are the services, groups or links that the test gave. A link stands for its callee.
         """
         members = (self._members(name.rpartition(":")[2]) for name in names)
         return tuple(sorted(set[str]().union(*members)))

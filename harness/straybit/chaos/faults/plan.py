@@ -99,7 +99,7 @@ def _with_end(step: BoundStep) -> BoundStep:
 
 
 def bind(value: FaultValue | Flip, site: Site) -> list[Fault]:
-    """Return the concrete faults that a description such as `Kill("db")` means on a cluster.
+    """Turn a fault as a test writes it, such as `Kill("db")`, into faults for a given cluster.
 
     Raises FlipIdError if the cluster cannot have them.
     """
@@ -122,9 +122,9 @@ def name_of_kind(value: FaultValue | Flip) -> str:
 
 
 def bind_flip(flip: object) -> Fault:
-    """Return the fault that performs a flip.
+    """Return the fault object with which a trial applies a given flip.
 
-    This is not `Flip.bind`, which would make the proxy's package import the harness.
+    This is no method of `Flip`, because the proxy's package must not import the harness.
     """
     require_flips([flip])
     assert isinstance(flip, Flip)

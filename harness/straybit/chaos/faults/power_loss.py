@@ -42,9 +42,10 @@ class PowerLoss(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
 
 
 class PowerCut(DiskEvent):
-    """An event that simulates a power failure: the nodes' disks lose what was not synced.
+    """A simulated power failure, in which the nodes' disks lose what was not synced.
 
-    It sets `doubt` if the `holders` of the workload's data had nothing to lose.
+    `holders` are the nodes that keep the workload's data.
+    If they had nothing to lose, `doubt` says why the trial proves nothing.
     """
 
     def __init__(

@@ -22,7 +22,7 @@ ProvokedEvent = Literal["traffic", "reconnect", "restart"]
 AWAY_S = 7.0
 """How long a node stays down. The usual timeouts of gossip and of elections are shorter."""
 AFTERMATH_S = 3.0
-"""How long the messages of an event may take."""
+"""How long to wait for the messages that a provoked event causes."""
 REPEAT_AFTER_S = 12.0
 TURN_S = 0.2
 """The length of a turn, when the trial's traffic and the workload take turns.
@@ -41,8 +41,9 @@ class Reconnectable(ABC):
 
 @dataclass(frozen=True, repr=False)
 class Provoke:
-    """A fault that makes nodes send messages that they do not send when idle, for a flip to hit.
+    """A fault that triggers traffic between nodes, so that a pending flip gets its message.
 
+    It is for the messages that idle nodes do not send.
     The event `traffic` lets the workload write, which otherwise pauses while a flip is waiting.
     `reconnect` also closes all connections between the nodes.
     `restart` instead kills `node`, and starts it again after seven seconds.
@@ -81,7 +82,10 @@ class Provoke:
 
 
 def check_event(provoke: Provoke) -> None:
-    """Raise FlipIdError if the event that is to make nodes send messages has invalid arguments."""
+    """Raise FlipIdError unless a `Provoke` fault has a known event, and a node if it needs one.
+
+    Only the event `restart` takes a node.
+    """
     events = get_args(ProvokedEvent)
     if provoke.event not in events:
         suggestion = suggest_alternatives(provoke.event, events, "there are")

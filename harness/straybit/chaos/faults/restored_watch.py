@@ -17,9 +17,10 @@ class RestoredWatch:
 
     It wraps a `DataWatch`. `writer` is a service that has to run during the restore.
 
-    Later readings can only clear the backup: a store may go on loading it in the background,
-    and an application may make its indexes again. They also show whether the replicas agree.
-    They only count against it if the application has wiped most of the restored data.
+    Data that appears only in a later reading counts as restored: a store may go on loading the
+    backup in the background, and an application may make its indexes again.
+    Later readings also show whether the replicas agree.
+    A later loss counts only if the application has wiped most of the restored data.
     """
 
     def __init__(self, watch: DataWatch, writer: str) -> None:
@@ -33,17 +34,20 @@ class RestoredWatch:
         return self._watch.store
 
     def keep_resting(self) -> None:
-        """Skip the preparation for erasing a store's data, since it has already been restored.
+        """Do nothing: the user's data has been restored, and needs no new snapshot for a restore.
 
         A trial erases and restores each store only once.
         """
 
     def inspect_empty(self) -> int:
-        """Return 0 as the count of data lost by erasing a store, since it was already restored."""
+        """Return 0 as the number of erased tables, since the store has already been restored."""
         return 0
 
     def compare(self, *, away: Collection[str], only: Collection[str] | None) -> OwnDataCheck:
-        """Check the user's data again; merge the result with the check just after the restore."""
+        """Compare the user's restored data with its snapshot again, and return the differences.
+
+        The result is merged with that of the comparison right after the restore.
+        """
         later = self._watch.compare(away=away, only=only)
         early = {one.dataset.name: one for one in self._first.changes if _was_read(one)}
         is_reinstalled = _has_wiped_most(early, later.changes)
@@ -85,9 +89,10 @@ def _has_wiped_most(early: Mapping[str, DatasetChange], later: Sequence[DatasetC
 
 
 def _merge_objects(first: ObjectCheck | None, later: ObjectCheck | None) -> ObjectCheck | None:
-    """Merge two checks of a database's schema objects: one right after a restore, one later.
+    """Merge two checks of which indexes, sequences and the like a restored database lacks.
 
-    Each insert that fails moves a sequence on, so the first position of a sequence counts.
+    The first is from right after the restore, and the second from later.
+    Only the first can tell that a sequence is behind, since each failed insert advances it.
     """
     if first is None or later is None or not later.compared:
         return first

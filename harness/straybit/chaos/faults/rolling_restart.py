@@ -37,7 +37,7 @@ class RollingRestart(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=T
 
 
 class _Roll:
-    """The state that the single restarts of one rolling restart share."""
+    """Tracks which nodes a rolling restart has already restarted, and chooses the next one."""
 
     def __init__(self, value: RollingRestart, site: Site) -> None:
         self.value = value

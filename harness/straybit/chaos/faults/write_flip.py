@@ -88,9 +88,9 @@ class WriteFlip(LinkFault):
         return True
 
     def _mark_new_writes(self, written: Sequence[UniqueValues]) -> str:
-        """Give the workload's future values a new prefix, by which a flip can find them.
+        """Give the workload's future values a new prefix, and return it.
 
-        Return that prefix.
+        A flip searches the traffic for that prefix, and so hits only the new writes.
         """
         run = searchable_run(written[0].store.new_run())
         for unique in written:
@@ -100,7 +100,7 @@ class WriteFlip(LinkFault):
 
     @override
     def apply(self) -> None:
-        """Do nothing yet: a flip aimed at a write is only armed when the first write is sent."""
+        """Do nothing yet: the proxy only gets this flip once there is a write to corrupt."""
 
     def _arm(self, attributes: dict[str, object]) -> None:
         self._toxic = msgspec.structs.replace(self._toxic, attributes=attributes)
@@ -109,9 +109,10 @@ class WriteFlip(LinkFault):
 
     @override
     def receipts(self) -> list[Receipt]:
-        """Return a receipt with all bytes that a flip has changed in a write of the workload.
+        """Return the receipt of a flip that has corrupted a workload's write, with all its bytes.
 
-        There is none until the flip has hit. It hits only once, so the workload may then resume.
+        The list is empty until the flip has hit.
+        It hits only once, so the workload may then resume.
         """
         receipts = super().receipts()
         if receipts and self.selects_messages:
