@@ -6,7 +6,7 @@ import msgspec
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True):
-    """How many files in the backup folder a test's backup has written, and how many are older.
+    """The numbers of new and of older files in a backup folder, after a test took a backup.
 
     They are counted when the test destroys the data.
     """

@@ -35,9 +35,10 @@ _DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
 
 
 def mask_history(history: TrialHistory) -> TrialHistory:
-    """Return a trial's history with its secrets masked.
+    """Return a copy of a trial's history in which passwords and other secrets are masked.
 
-    This equals `gate.mask_data(history)`, but skips the keys that a workload has made up.
+    The result equals that of `gate.mask_data(history)`.
+    This skips the keys that a workload has generated, since they hold no secrets.
     """
 
     @cache

@@ -8,7 +8,7 @@ import msgspec
 
 
 class HindranceKind(StrEnum):
-    """The kind of outside cause that may have delayed a node's recovery."""
+    """A way in which the test setup, such as a blocked host, may have delayed a node's recovery."""
 
     STARTING = "starting"
     """The node started during the trial, and used or waited for a processor all the time."""
@@ -19,10 +19,10 @@ class HindranceKind(StrEnum):
 
 
 class Hindrance(msgspec.Struct, frozen=True, omit_defaults=True):
-    """An outside cause, such as a blocked host, that may have kept a node from recovering.
+    """Evidence that the test setup, such as a blocked host, may have kept a node from recovering.
 
-    `caller` is the service that called the blocked `hosts`: the node's own service, or one for
-    which compose made it wait.
+    `caller` is the service that called the blocked `hosts`:
+    the node's own service, or one for which compose made it wait.
     """
 
     node: str

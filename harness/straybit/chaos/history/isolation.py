@@ -40,7 +40,7 @@ A store may promise more under the same name.
 
 
 def parse_level(text: str) -> str:
-    """Return an isolation level such as `REPEATABLE-READ` as `STANDARD_LEVELS` spells it."""
+    """Normalize the name of an isolation level: `REPEATABLE-READ` becomes `repeatable read`."""
     return " ".join(text.lower().replace("-", " ").replace("_", " ").split())
 
 
@@ -60,7 +60,10 @@ class Isolation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return self.levels[self.level]
 
     def meaning_of(self, level: str) -> Guarantee:
-        """Return the guarantee that a test asks for when it names an isolation level."""
+        """Return what a named transaction isolation level must guarantee in this store.
+
+        That is the standard's guarantee, or the store's own if it is stronger.
+        """
         standard = STANDARD_LEVELS[level]
         own = self.levels.get(level, standard)
         return own if own.includes(standard) else standard

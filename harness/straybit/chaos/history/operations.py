@@ -65,7 +65,7 @@ class DataModel(StrEnum):
 
     @property
     def origin(self) -> Origin:
-        """The sender that the request log records for this workload's operations."""
+        """The label that marks this workload's requests as its own in the request log."""
         return Origin.WORKLOAD if self.is_usual else Origin(self.value)
 
 
@@ -123,8 +123,8 @@ class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
 class Send(msgspec.Struct, frozen=True, tag="send", omit_defaults=True):
     """A request to send a batch of messages to a broker. `key` identifies the first message.
 
-    `was_delivered` and `was_read` say what an earlier round of a storm has already checked, so that
-    the current round can skip it.
+    `was_delivered` and `was_read` are true if an earlier round of a storm has already checked
+    the delivery or the stored copy, so that the current round can skip that check.
     """
 
     key: str
@@ -170,7 +170,7 @@ Request = Put | PutIf | Get | Delete | List | Send | Receive | ReadLog | AskBack
 class LoggedMessage(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A broker's message as a trial's request log records it: by its key and its offset.
 
-    If straybit did not make the message's value for any key, `key` quotes that value instead.
+    For a message that straybit never sent, such as a corrupted one, `key` quotes the value instead.
     """
 
     key: str
@@ -314,7 +314,7 @@ class StoreLayout(msgspec.Struct, kw_only=True, tag="store"):
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
     overdue_from: int | None = None
-    """The event from which the last audit's reads came after the budget for catching up."""
+    """The event number from which reads came too late: the time for catching up was over."""
     left_down: tuple[str, ...] = ()
     """The nodes that the last audit skipped, because the test had left them down."""
     deleted: tuple[str, ...] = ()

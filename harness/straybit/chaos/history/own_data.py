@@ -29,7 +29,7 @@ class Place(StrEnum):
 
 
 class Divergence(msgspec.Struct, frozen=True, kw_only=True):
-    """A lasting difference between replicas of a user's dataset that had agreed before."""
+    """A record that replicas which agreed on a user's table or other dataset now stay different."""
 
     nodes: tuple[str, ...]
     """The nodes whose copy has changed."""
@@ -142,7 +142,10 @@ class DatasetChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
 
     @property
     def compared(self) -> int:
-        """How many of a dataset's items were compared, one by one or by sums of hashes."""
+        """How many rows or other items of a user's dataset were compared before and after a trial.
+
+        They were compared one by one, or by sums of their hashes.
+        """
         return max(self.sampled, self.summed)
 
     @property
@@ -187,7 +190,7 @@ class FileFate(StrEnum):
 
 
 class FolderChange(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The user's files below one folder that changed in the same way during a trial."""
+    """A group of the user's files in one folder that a trial affected alike, such as all lost."""
 
     folder: str
     place: Place
@@ -250,7 +253,7 @@ class ObjectCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
 
 class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Which of the application's callers and jobs started during a trial."""
+    """A record of the application's callers and one-off jobs that were started during a trial."""
 
     started: tuple[str, ...] = ()
     why_unread: str = ""
@@ -258,7 +261,7 @@ class ApplicationActivity(msgspec.Struct, frozen=True, kw_only=True, omit_defaul
 
 
 class UpdateCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What an update of the application did to the values in a store or an SQLite file."""
+    """Which values a store or an SQLite file lost or moved in an update of the application."""
 
     databases: tuple[DatabaseValues, ...] = ()
     accepted: tuple[str, ...] = ()
@@ -329,7 +332,7 @@ class OwnDataCheck(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def compared_values(self) -> int:
-        """How many of the user's values were searched for after an application's update."""
+        """How many of the user's stored values were checked after an update of the application."""
         return sum(one.compared for one in self.update.databases) if self.update else 0
 
     @property

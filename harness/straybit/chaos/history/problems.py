@@ -75,7 +75,7 @@ class Problem(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def reported(lines: Iterable[object]) -> list[Problem]:
-    """Turn each line that a user's probe function returned into a `Problem`."""
+    """Convert the lines with which a user's own probe reports failures into `Problem` objects."""
     return [Problem(ProblemKind.REPORTED, line, output=line) for line in map(str, lines)]
 
 
@@ -85,5 +85,5 @@ def sentences(problems: Iterable[Problem]) -> tuple[str, ...]:
 
 
 def short_name(node: str) -> str:
-    """Return a node's name without `#1`: the first replica `web#1` is also called `web`."""
+    """Return a node's name without the suffix `#1`: a service's first container has both names."""
     return node.removesuffix("#1")

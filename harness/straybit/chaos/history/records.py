@@ -36,7 +36,7 @@ TESTS_OWN_PROBE = "straybit_steady"
 STEADY_PROBE = "steady()"
 """The name of the only probe of a user's `System`."""
 WORKLOAD_PROBE = "workload"
-"""The name of the probe that reports how the workload has felt a fault."""
+"""The name of the probe that reports how a fault has affected the workload's requests."""
 WRITE_PROBE = "write"
 """The name of the probe that checks whether each kind of operation works again."""
 AUDIT_PROBE = "read"
@@ -84,7 +84,7 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
 
     @property
     def emptied_services(self) -> tuple[str, ...]:
-        """The services that got new containers in this fault, and started without data."""
+        """The services that this fault recreated in new containers, without their earlier data."""
         cause = self.diagnosis
         return cause.services if cause and cause.kind is CauseKind.DATA_LEFT_BEHIND else ()
 
@@ -102,7 +102,7 @@ class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
 class Halt(msgspec.Struct, frozen=True):
     """The reason why a maintenance operation, such as a rolling restart, stopped early.
 
-    `since` is the start time of the node that held the operation up.
+    `since` is when the node was started whose failure to come back stopped the operation.
     """
 
     reason: str
@@ -202,9 +202,10 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return description
 
     def as_problem(self) -> Problem:
-        """Convert a wrong or missing value in a service's state into a probe's `Problem`.
+        """Convert a wrong or missing value in a service's data into a probe's problem report.
 
-        The value and its name count as output of the user's own command.
+        The value and its name go into the problem's `output`,
+        as if a user's command had printed them.
         """
         kind = ProblemKind.BEHIND if self.is_missing else ProblemKind.WRONG_STATE
         output = f"{self.fact} {self.value} {self.was}".rstrip()
@@ -212,7 +213,7 @@ class Damage(msgspec.Struct, frozen=True, order=True):
 
 
 class SentOn(msgspec.Struct, frozen=True, kw_only=True):
-    """A wrong value that a flip caused, and that a node passed on in a later message.
+    """A record that a node sent a value which a flip had corrupted on to another node.
 
     `receipt` is the number of that flip's receipt.
     """
@@ -227,7 +228,7 @@ class SentOn(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """How the state of all services differed from the baseline at one time."""
+    """One comparison of the data that all services hold with what they held without a fault."""
 
     stage: TrialStage
     at: float
@@ -246,12 +247,15 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def unresponsive(self) -> tuple[str, ...]:
-        """The services that did not report their current state, although they should have."""
+        """The services whose data could not be read, although the test had not taken them down."""
         return tuple(service for service in self.silent if service not in self.down)
 
     @property
     def failures(self) -> tuple[Problem, ...]:
-        """A problem for each wrong or missing value, and each service of unknown state."""
+        """The problems found by comparing the services' data with that of a run without a fault.
+
+        There is one for each wrong or missing value, and for each service whose data is unknown.
+        """
         problems = [damage.as_problem() for damage in (*self.wrong, *self.missing)]
         for service in self.unresponsive:
             kind = ProblemKind.BEHIND if service in self.lagging else ProblemKind.UNREADABLE
@@ -261,7 +265,7 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """A sentence for each wrong or missing value, and each service of unknown state."""
+        """A sentence for each problem found by comparing the services' data with a baseline run."""
         return sentences(self.failures)
 
     def why_unknown(self, service: str) -> str:
@@ -272,9 +276,9 @@ class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 
 class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
-    """The event that starts a recovery: the removal of the faults, or the test's own repair.
+    """The step that begins a recovery: straybit removes the faults, or the test repairs them.
 
-    The recovery counts from `began`.
+    The recovery time is measured from `began`.
     """
 
     began: float
@@ -311,7 +315,7 @@ class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Doubt(msgspec.Struct, frozen=True):
-    """A reason why a trial proves nothing, added by the code that ran the trial.
+    """A reason why a trial has no verdict, which was noted while the trial ran.
 
     `host` is true if the test machine is to blame.
     """
@@ -434,7 +438,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     log: list[Operation] = []
     """Every request that straybit's clients have sent, in the order of their beginnings."""
     answers: list[ClientAnswer] = []
-    """The answers that a user's own traffic reported: only verdicts, and no requests."""
+    """The verdicts that a user's own traffic reported on its replies. Its requests are unknown."""
     workloads: list[StoreLayout | TransactionLayout] = []
     """Where each workload has written, in the order in which they were opened."""
     promise_gaps: dict[str, str] = {}
@@ -496,12 +500,12 @@ class TrialHistory(msgspec.Struct, kw_only=True):
         return [*self.faults, *self.side_faults]
 
     def layouts_of(self, model: DataModel) -> list[StoreLayout]:
-        """Return the records of how one kind of workload used each store in the trial."""
+        """Return, for each store, the record of which nodes a given kind of workload used."""
         return [layout for layout in self.workloads if layout.model is model]
 
     @property
     def usual_layouts(self) -> list[StoreLayout]:
-        """For each store, the record of how its default workload, of keys or messages, used it."""
+        """For each store, the record of which nodes its default workload wrote to and read from."""
         return [layout for layout in self.workloads if layout.model.is_usual]
 
     @property
@@ -525,7 +529,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
 
     @property
     def effects(self) -> list[str]:
-        """Sentences on what the trial's faults did to disks, and on each forced resync."""
+        """The report's sentences on what faults did to disks, and which replicas had to resync."""
         effects = [period.effect for period in self.faults if period.effect]
         return [*effects, *map(str, self.full_copies)]
 
@@ -534,7 +538,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
         return [probes for probes in self.probes if probes.stage is stage]
 
     def last_state(self, stage: TrialStage) -> StateReading:
-        """Return the last comparison of the services' state in one phase of a trial.
+        """Return the last comparison of the services' data with the baseline in a phase of a trial.
 
         If that phase has none, return a comparison without differences.
         """

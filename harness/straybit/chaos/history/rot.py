@@ -42,7 +42,7 @@ class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ReadResult(StrEnum):
-    """The result of reading data that was stored before a bit rot fault.
+    """How a read of older data turned out after bit rot: wrong, missing, failed or right.
 
     The members are ordered from worst to best.
     """
@@ -73,7 +73,7 @@ class RotRead(msgspec.Struct, frozen=True):
 
 
 class RotRound(msgspec.Struct, frozen=True, kw_only=True):
-    """One pass of probes after bit rot: the nodes' health, the file's status, and reads."""
+    """The results of probing the system once after bit rot: node health, the file, and reads."""
 
     began: float
     ended: float
@@ -89,7 +89,7 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def shortcomings(self) -> tuple[str, ...]:
-        """Why the system had not recovered from bit rot: failures, and data still missing."""
+        """A sentence for each failed probe or missing value in one pass of probes after bit rot."""
         return (*self.problems, *map(str, self.reads_with(ReadResult.MISSING)))
 
     @property
@@ -111,7 +111,7 @@ class RotHistory(msgspec.Struct, kw_only=True):
     about: str = ""
     """The name that a notice of damage must contain, if notices name anything."""
     rotten_text: str = ""
-    """The damaged form of a value that the state shows."""
+    """The damaged value, in the form in which it would appear in the node's state."""
     other_paths: tuple[str, ...] = ()
     """The node's other files with the same data."""
     why_unchecked: str = ""

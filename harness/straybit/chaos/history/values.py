@@ -9,9 +9,10 @@ import msgspec
 
 
 def name_change(owner: str, place: str) -> str:
-    """Return the `accept_gaps` entry that accepts a change made by an application's update.
+    """Return the name with which a user accepts a data change from an application update.
 
-    `place` is the table, column, folder or page that the application's new version has changed.
+    The user lists that name in `accept_gaps`.
+    `place` is the table, column, folder or page that has changed.
     """
     return f"update:{owner}:{place}"
 
@@ -56,7 +57,7 @@ class HiddenValues(msgspec.Struct, frozen=True):
 
 
 class DatabaseValues(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """What an update of the application did to the values in one database."""
+    """Which values one database lost or moved when the application got a new version."""
 
     name: str
     compared: int = 0

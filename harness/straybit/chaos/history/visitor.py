@@ -13,7 +13,7 @@ _NAME = re.compile(rf"{VISITOR}(?:/(?P<subject>[\w.-]+))?")
 
 
 def names_visitor(name: str) -> bool:
-    """Return whether a node name refers to the visitor, as `visitor` or `visitor/upload` do.
+    """Return whether a name refers to the visitor, as `visitor` and `visitor/upload` do.
 
     The second form names one of the visitor's pairs of `write` and `read` commands.
     """
@@ -21,8 +21,9 @@ def names_visitor(name: str) -> bool:
 
 
 def name_visit(file: str, *, is_alone: bool) -> str:
-    """Return the node name for a recorded visit, such as `visitor/upload` for visit-upload.yaml.
+    """Return the name of the client that replays a recorded visit, from the visit's file name.
 
+    For visit-upload.yaml, that is `visitor/upload`.
     The file visit.yaml gets the plain name `visitor`, unless the user's commands have that name.
     """
     subject = re.sub(r"[^\w.-]+", "-", PurePath(file).stem).removeprefix("visit-")
@@ -30,6 +31,6 @@ def name_visit(file: str, *, is_alone: bool) -> str:
 
 
 def name_store(node: str) -> str:
-    """Return the name under which results show the data that a visitor writes."""
+    """Return the name under which reports show the application that the visitor writes to."""
     subject = node.partition("/")[2]
     return f"{APPLICATION} ({subject})" if subject else APPLICATION
