@@ -25,13 +25,19 @@ class KindCoverage:
 
     @property
     def median_s(self) -> float | None:
-        """The median recovery time after this kind of fault, using each one's upper bound."""
+        """The median time that the system took to recover from this kind of fault in a storm.
+
+        Each recovery counts with the upper bound of its measured time.
+        """
         times = [recovery.at_most_s for recovery in self.recoveries]
         return statistics.median(times) if times else None
 
     @property
     def slowest_s(self) -> float | None:
-        """The longest recovery time after this kind of fault, using each one's upper bound."""
+        """The longest time that the system took to recover from this kind of fault in a storm.
+
+        Each recovery counts with the upper bound of its measured time.
+        """
         return max((recovery.at_most_s for recovery in self.recoveries), default=None)
 
     def __str__(self) -> str:
@@ -73,10 +79,10 @@ def untimed_rounds(storm: StormRecord) -> dict[int, str]:
 
 
 def telling_rounds(storm: StormRecord) -> list[int]:
-    """Return the numbers of the storm rounds that count when judging if most have a verdict.
+    """Return the numbers of the storm rounds that decide whether the whole storm has a verdict.
 
-    Only rounds with faults count. Those that only kill nodes and restart them at once would
-    outnumber the others, so they count only if there are no others.
+    Only rounds with faults count. Those that only kill nodes and restart them at once
+    would outnumber the others, so they count only if there are no others.
     """
     with_faults = [round_ for round_ in storm.rounds if round_.kinds]
     long = [round_ for round_ in with_faults if not round_.is_quick]
@@ -84,9 +90,10 @@ def telling_rounds(storm: StormRecord) -> list[int]:
 
 
 def describe_majority(storm: StormRecord, reasons: Mapping[int, str], predicate: str) -> str:
-    """Return a sentence saying that most of a storm's rounds have a flaw, or "" if not.
+    """Return a sentence if most of a storm's rounds share a problem, such as having no verdict.
 
-    `reasons` explains the flaw of each affected round, by its number.
+    Otherwise, return an empty string.
+    `reasons` explains the problem of each affected round, by its number.
     Only rounds with faults count.
     """
     numbers = telling_rounds(storm)

@@ -39,7 +39,10 @@ Killing all nodes takes hardly longer than killing one.
 MAX_OPENING_KILLS = 12
 QUICK_LEAD_IN_S = 0.2
 QUICK_KILLS = 24
-"""The quick kills per cycle through all kinds of fault: four in a row, with six kinds."""
+"""How many quick kills come per cycle through all kinds of fault.
+
+With six kinds, four come in a row between two other rounds.
+"""
 
 
 @dataclass(frozen=True)
@@ -86,9 +89,9 @@ def draw_rounds(
 
     The kinds of fault in `first` come before the others.
 
-    `quick` is the kind of fault for kills with an immediate restart, if there are to be any.
-    The storm opens with one of those, and with more while `has_time_to_open` returns true.
-    Their number changes no later round.
+    `quick` is the kind of fault that kills nodes and restarts them at once, if the storm has any.
+    The storm begins with one such kill, and adds more while `has_time_to_open` returns true.
+    How many it adds does not change the faults of later rounds.
     """
     dice = random.Random(seed)
     drawer = _Drawer(dice, kinds, node_count, hold_s)
@@ -162,13 +165,13 @@ class _Drawer:
         self._timings = _deck(dice, list(_Timing))
 
     def introduce(self, kind: FaultKind) -> DrawnStep:
-        """Plan the first fault of a given kind in a storm, which gets a round to itself."""
+        """Plan a storm's first use of a kind of fault, in a round that has no other fault."""
         for_s = self._hold_s[-1] if kind.provokes_failover else self._usual_s
         step = self._step(kind, self._victims(kind.aims[0]), LEAD_IN_S, for_s)
         return replace(step, is_introduction=True)
 
     def aimed(self, kind: FaultKind, aim: Aim, at_s: float) -> DrawnStep:
-        """Plan a fault of a given kind, with a random duration, on nodes chosen by `aim`."""
+        """Plan one fault of a storm, with a random duration, on targets such as the leader."""
         return self._step(kind, self._victims(aim), at_s, next(self._holds[kind]))
 
     def after_restart(self, restarting: FaultKind, kind: FaultKind) -> list[DrawnStep]:

@@ -11,9 +11,9 @@ from straybit.chaos.workload.pacer import WorkloadClock
 
 
 class Failover:
-    """Detects that a follower has taken over from a leader that a fault has hit.
+    """Detects a failover: a follower takes over after a fault has hit the store's leader.
 
-    Create it before the fault, since a store with shards has other leaders already.
+    Create it before the fault, so that the leaders of other shards do not count as new ones.
     """
 
     def __init__(self, store: Store, clock: WorkloadClock, *, victims: Collection[str]) -> None:

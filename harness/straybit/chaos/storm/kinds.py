@@ -58,7 +58,7 @@ class FaultKind:
     provokes_failover: bool = False
     """Whether the kind's first round lasts longest, so that the leader can be replaced."""
     is_usual: bool = False
-    """Whether a suite usually has its own test for this kind, as the drafted one does."""
+    """Whether a suite usually has its own test for this kind, as one from `straybit init` does."""
     takes_group: bool = True
     """Whether the fault can take a group's name for all its nodes.
 
@@ -104,9 +104,9 @@ DEFAULT_FAULTS = (Kill, Pause, Isolate, Split, OneWayCut, PacketLoss)
 
 
 def kind_of(fault: type | FaultValue | Flip) -> FaultKind:
-    """Return the `FaultKind` with which a storm schedules a fault, or a class of faults.
+    """Return how a storm creates and aims a fault that a test gave as a class or an instance.
 
-    A fault that has all its arguments, such as a flip, keeps its own target.
+    An instance, such as a flip, keeps its own target.
     """
     if isinstance(fault, type):
         return KINDS[fault]

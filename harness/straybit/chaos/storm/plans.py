@@ -21,7 +21,7 @@ from straybit_faults.flip import FlipIdError
 
 @dataclass(frozen=True)
 class RoundPlan:
-    """The timed faults of one storm round, and what is needed to print them as a test."""
+    """The scheduled faults of one storm round, and the data to generate a test that repeats it."""
 
     steps: Sequence[Step] = ()
     source: PlanSource | None = None
@@ -92,7 +92,10 @@ class DrawnPlans:
         return kind.make([node], others, random.Random(0))
 
     def prepare(self) -> None:
-        """Prepare a storm's disk faults before any data is written, since that syncs disks."""
+        """Prepare the disks for a storm's disk faults, before the workload writes any data.
+
+        The preparation syncs the disks, so it must not come later.
+        """
         for kind in self.named:
             for value in self._values_for(kind, self.victims[kind][0]):
                 for fault in bind(value, self._site):
@@ -137,9 +140,9 @@ class DrawnPlans:
                 yield RoundPlan(steps, source, [step.kind for step in drawn], failover)
 
     def _failover_after(self, step: DrawnStep, order: Sequence[str]) -> Failover | None:
-        """Return a `Failover`, which ends a storm's fault once a new leader is up, or None.
+        """Return an object that lets a storm end a fault early once a new leader is elected.
 
-        Faults that the test has named always last for their full time.
+        Return None if the fault must last for its full time, as those do that the test has named.
         """
         may_end = step.is_introduction and self._chooses_times and step.kind not in self.named
         if not may_end or 0 not in step.victims:
@@ -163,16 +166,16 @@ class DrawnPlans:
         return leader
 
     def _leader_candidates(self) -> Collection[str]:
-        """Return all nodes of the store whose leader a storm aims at.
+        """Return the nodes that a storm asks to find the current leader: all those of its store.
 
-        Any of them may lead, so a storm asks them all, even if it hits only some.
+        Any of them may lead, even if the storm's faults hit only some.
         """
         return self._site.store_with_leader(self.nodes).nodes
 
     def _name_of_leaders_store(self) -> str | None:
-        """Return the store name to pass to `cluster.leader` to get the storm's leader.
+        """Return the name of the store whose leader a storm targets, or None for the default store.
 
-        Return None if that is the default store.
+        A generated test passes this name to `cluster.leader`.
         """
         store = self._site.store_with_leader(self.nodes)
         return None if store is self._site.store_with_leader() else store.name
@@ -196,7 +199,7 @@ class DrawnPlans:
         return steps
 
     def _as_group(self, nodes: Collection[str]) -> list[str]:
-        """Return the name of the node group that has exactly these nodes, or else the nodes.
+        """Name some nodes by their group if they form exactly one, or else list them singly.
 
         A power failure hits several nodes at the same moment only if it names their group.
         """

@@ -116,7 +116,10 @@ class Rounds:
         return round_
 
     def _has_other_cause(self, since: float, *, load: str) -> bool:
-        """Return whether a resource limit or the test machine may keep a storm from going on."""
+        """Return whether something other than a defect may explain why a storm cannot continue.
+
+        That is a resource limit that was reached, or a problem of the test machine.
+        """
         system = self._site.system
         assert system is not None, "rounds have run on it"
         last = self._histories[max(self._histories)]
@@ -201,8 +204,11 @@ class Rounds:
     def _require_unharmed(self, round_: StormRound, findings: TrialFindings) -> None:
         """Raise InvalidTrial if a storm round without a verdict must end the whole storm.
 
-        That is so if the round saw harm: the machine may have caused it, but no later pass can make
-        up for it. It is also so if a node refused a damaged file, or parallel tests caused a delay.
+        That is so in three cases:
+
+        - The round saw harm. The machine may have caused it, but later rounds cannot undo that.
+        - A node refused a damaged file.
+        - Parallel tests caused a delay.
         """
         if choose_retry(findings) is Retry.SLOWER:
             self.retry = Retry.SLOWER

@@ -41,7 +41,7 @@ def plan():
 
 @dataclass(frozen=True)
 class PlanSource:
-    """The faults of a storm round, in the form in which they are printed as a test.
+    """The faults of one storm round, as input for generating a test that repeats the round.
 
     If `leader_among` has nodes, the faults refer to them by position, with the leader first.
     """

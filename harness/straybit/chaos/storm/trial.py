@@ -144,9 +144,9 @@ class StormTrial:
                 return
 
     def _has_time_to_open(self) -> bool:
-        """Return whether a storm has time for one more of the quick kills that it begins with.
+        """Return whether a storm has time for another of its initial kill-and-restart rounds.
 
-        If the storm has other kinds of fault, those kills may take at most half of its time.
+        If the storm has other kinds of fault, those rounds may take at most half of its time.
         """
         record = self.record
         return len(record.kinds) == 1 or 2 * self._rounds.elapsed_s() < (record.seconds or 0.0)
@@ -197,8 +197,9 @@ class StormTrial:
     # -- expectations, for tests -------------------------------------------------------------------
 
     def expect_recovered(self, *, within_s: float | str | None = None) -> None:
-        """Check that probes have timed the recovery of most rounds, and that none was late.
+        """Assert that the system recovered in time in each round of the storm.
 
+        Probes must have measured the recovery time of most rounds.
         `within_s` can set a tighter limit than the storm's own.
         Raises TrialFailed, or InvalidTrial if the probes cannot tell.
         """

@@ -79,7 +79,8 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
 def _why_untimed(history: TrialHistory) -> str:
     """Return why the recovery time of a storm round cannot be measured, or an empty string.
 
-    A storm has other rounds to measure, so it requires that probes noticed the outage of each node.
+    It only counts as measured if probes noticed the outage of each node.
+    A storm can be that strict, because it has other rounds to measure.
     """
     return why_untimed(history) or why_unconfirmed(history)
 
@@ -119,9 +120,9 @@ def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerd
 
 
 def final_recovery(findings: TrialFindings) -> RecoveryBounds:
-    """Return the bounds on a storm round's recovery time, from the end of its last fault.
+    """Return the lower and upper bounds on how long the system took to recover in a storm round.
 
-    The system need not recover before then.
+    The time counts from the end of the round's last fault, since no recovery is due before then.
     """
     history = findings.history
     if history.rot or not history.faults:
