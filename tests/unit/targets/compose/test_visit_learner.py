@@ -55,6 +55,30 @@ def test_a_name_that_the_user_has_asked_for_is_new(front_page, name, read):
     assert (visit.write[0].send, visit.read[0].send) == (f"POST /?title={name}", f"GET {read}")
 
 
+@pytest.mark.parametrize("folder", ["6/67", "a/ab"])
+def test_an_upload_that_the_application_renames_gets_a_name_without_case(folder):
+    """A wiki capitalises the file's name, and stores it in folders that come from its hash."""
+    body = (
+        '--b\r\nContent-Disposition: form-data; name="file"; filename="minutes.txt"\r\n\r\nmilk\r\n'
+        '--b\r\nContent-Disposition: form-data; name="to"\r\n\r\nMinutes.txt\r\n--b--\r\n'
+    )
+    upload = {
+        "body": body,
+        "headers": {"content-type": "multipart/form-data; boundary=b"},
+        "status": 302,
+        "reply_headers": {"location": "/File:Minutes.txt"},
+    }
+    visit = first(
+        ("POST /upload", upload),
+        ("GET /File:Minutes.txt", {"reply": f'<a href="/images/{folder}/Minutes.txt">'}),
+        (f"GET /images/{folder}/Minutes.txt", {"reply": "milk"}),
+    ).visit
+    form = visit.write[0].multipart
+    assert visit.invent == {"digits": "digits 15"}
+    assert form["file"].filename == form["to"] == "{{digits}}.txt"
+    assert Take(pattern=r"(/images/\w+/\w+/{{digits}}\.txt)") in visit.write[1].take.values()
+
+
 def test_only_the_new_id_in_a_path_is_taken():
     """The project has the same number by chance."""
     visit = first(

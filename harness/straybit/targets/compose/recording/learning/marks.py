@@ -31,10 +31,12 @@ class Word:
     """A text in recorded HTTP requests, such as a title, that a replay may replace by a new one.
 
     If it `is_new`, it means the same wherever it occurs. Otherwise it is an ordinary word.
+    If it `ignores_case`, the application has changed its case, as a wiki does with a file's name.
     """
 
     text: str
     is_new: bool
+    ignores_case: bool = False
 
     @property
     def pattern(self) -> str:
@@ -43,6 +45,8 @@ class Word:
         An ordinary word must be the whole value, or the name of a file.
         """
         text = re.escape(self.text)
+        if self.ignores_case:
+            text = f"(?i:{text})"
         if self.is_new:
             return rf"(?<![A-Za-z0-9]){text}(?![A-Za-z0-9])"
         return rf"^{text}(?=\s*$|\.\w{{1,5}}$)"
@@ -172,9 +176,23 @@ def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
             if field.place is Place.FILE_NAME or (
                 (is_named or is_target) and not before.is_in_pages(stem) and not stem.isdigit()
             ):
-                yield Word(stem, is_new=len(stem) >= MIN_WORD_LENGTH and not before.has(stem))
+                is_new = len(stem) >= MIN_WORD_LENGTH and not before.has(stem)
+                spelling = _find_spelling(field, fields)
+                yield Word(spelling, is_new=is_new, ignores_case=spelling != stem)
             elif is_named and field.place is Place.QUERY and _was_asked_for(stem, before):
                 yield Word(stem, is_new=True)
+
+
+def _find_spelling(name: Field, fields: Sequence[Field]) -> str:
+    """Return a name without its extension, as the application spells it.
+
+    A form may send the name of an uploaded file again, in the case under which it will be stored.
+    """
+    if name.place is Place.FILE_NAME:
+        for field in fields:
+            if field.place is Place.BODY and field.value.lower() == name.value.lower():
+                return stem_of(field.value)
+    return stem_of(name.value)
 
 
 def _was_asked_for(name: str, before: Before) -> bool:

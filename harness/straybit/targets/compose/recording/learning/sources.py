@@ -87,7 +87,8 @@ class Sources:
         sources = (self.find_value(request, one) for one in segments)
         has_own_part = any(one and one.exchange in story.writes for one in sources)
         if has_own_part or (has_word and not self._is_thorough):
-            replies = [one for one in replies if one in story.writes]  # a list may have pages
+            # Other replies may be lists, which have pages.
+            replies = [one for one in replies if one in story.writes or self._words.occur_in(one)]
         for exchange in sorted(replies, key=lambda one: one not in story.writes):
             if take := self._finder(exchange).find_link(request.target):
                 return Source(exchange, take)

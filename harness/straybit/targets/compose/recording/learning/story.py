@@ -28,6 +28,8 @@ from straybit_faults.visit.records import ID, NAME
 MAX_PAGES = 3
 MAX_INVENTED = 20
 
+_CASELESS_KIND = "digits 15"
+"""How a replay makes up a name whose case the application would change."""
 _NO_PLAIN_PAGE = re.compile(r"log.?(in|out|off)|sign.?(in|out)|new|add|create|edit|delete", re.I)
 
 
@@ -225,7 +227,8 @@ class Story:
         words = {ID: self.mark.word} if self.mark.word else {}
         kinds: dict[str, str] = {}
         made_up = [pair for request in requests for pair in self._find_made_up(request)]
-        for word, kind in [*made_up[:MAX_INVENTED], *((name, "word") for name in names)]:
+        named = [(name, _CASELESS_KIND if name.ignores_case else "word") for name in names]
+        for word, kind in [*made_up[:MAX_INVENTED], *named]:
             if any(re.search(known.pattern, word.text) for known in words.values()):
                 continue
             if kind == "word" and NAME not in words:

@@ -27,6 +27,8 @@ MAX_OCCURRENCES = 200
 CONTEXT_LENGTH = 80
 
 _ID_NAME = re.compile(r"(?:^|[\W_])(?:i?id|pk|number|index|uid)s?\W*$|[a-z]I[dD]s?$", re.ASCII)
+_SHARD = r"(?<=/)[0-9a-f]{1,2}(?=/)"
+"""Matches a folder that comes from the hash of a file's name, as in `/images/a/ab/NAME.png`."""
 _TAG = re.compile(r"<(?:input|meta)\b[^<>]*>", re.IGNORECASE)
 _TAG_NAME = re.compile(r"""\sname=["']?([^"'\s>]+)""")
 _ESCAPINGS: tuple[tuple[Take, Callable[[str], str]], ...] = (
@@ -169,14 +171,17 @@ class TakeFinder:
         """Return a regex that matches part of an HTTP reply even if its ids and numbers change."""
         names = {word: name for name, word in self._words.items()}
         words = "".join(f"{re.escape(word)}|" for word in sorted(names, key=len, reverse=True))
-        parts = re.split(rf"({words}(?<![A-Za-z])[A-Za-z]*\d[A-Za-z0-9]*)", text)
+        has_word = any(word in text for word in names)
+        shards = f"{_SHARD}|" if has_word else ""
+        parts = re.split(rf"({words}{shards}(?<![A-Za-z])[A-Za-z]*\d[A-Za-z0-9]*)", text)
         for index, part in enumerate(parts):
             if index % 2 == 0:
                 parts[index] = literal(re.sub(r"[.^$*+?{}\[\]\\|()]", r"\\\g<0>", part))
             elif part in names:
                 parts[index] = placeholder(names[part])
             else:
-                parts[index] = r"\d+" if part.isdigit() and len(part) < 4 else r"\w+"
+                is_number = part.isdigit() and len(part) < 4 and not has_word
+                parts[index] = r"\d+" if is_number else r"\w+"
         return "".join(parts)
 
 
