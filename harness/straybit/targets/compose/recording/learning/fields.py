@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import parse_qsl, quote, unquote, unquote_plus
 
+from straybit.quoting.patterns import looks_random
 from straybit.targets.compose.recording.exchanges import Exchange
 from straybit_faults.visit.records import ID, Request, Upload
 from straybit_faults.visit.templates import NUMBER, fill, literal, whole_placeholder
@@ -23,7 +24,7 @@ T = TypeVar("T")
 
 _FORM = re.compile(r"[^=&\s]+=\S*")
 _BOUNDARY = re.compile(r'boundary="?([^";]+)')
-_SCHEME = re.compile(r"(\w+ )?(.*)", re.DOTALL)
+_USUAL_SCHEMES = frozenset({"basic", "bearer", "token"})
 _PIECE = re.compile(r"(?P<placeholder>\{\{[\w-]+\}\}|\$\{\w+\})|\$\$|\{\{\{\{|.", re.DOTALL)
 _NEVER_KEPT = re.compile(
     r"host|cookie|user-agent|accept-.*|content-type|sec-.*|cache-control|pragma|dnt|priority"
@@ -150,10 +151,21 @@ def _rewrite_headers(exchange: Exchange, translate: Translate) -> Iterator[tuple
             yield name, "text/html,*/*"
         elif name in CONTEXT_HEADERS:
             yield name, literal(value.partition("?")[0])
-        elif name == "authorization" and (parts := _SCHEME.fullmatch(value)):
-            yield name, (parts[1] or "") + translate(Field(Place.HEADER, name, parts[2]))
+        elif name == "authorization":
+            scheme = _scheme_of(value)
+            yield name, scheme + translate(Field(Place.HEADER, name, value.removeprefix(scheme)))
         elif not _NEVER_KEPT.fullmatch(name):
             yield name, translate(Field(Place.HEADER, name, value))
+
+
+def _scheme_of(authorization: str) -> str:
+    """Return the scheme of an `Authorization` header with the space after it, or "" for none.
+
+    An unknown word only counts before a generated token. Otherwise it may begin a password.
+    """
+    word, space, rest = authorization.partition(" ")
+    is_scheme = word.lower() in _USUAL_SCHEMES or (word.isalnum() and looks_random(rest))
+    return word + space if space and is_scheme else ""
 
 
 def _rewrite_body(exchange: Exchange, translate: Translate) -> tuple[dict[str, Any], str]:

@@ -26,7 +26,7 @@ from straybit.targets.compose.recording.learning.evidence import (
 from straybit.targets.compose.recording.learning.fields import Field, Place, fields_of
 from straybit.targets.compose.recording.learning.named import NamedPasswords
 from straybit.targets.compose.recording.learning.parts import MAX_DEPTH, decode_base64, values_in
-from straybit.targets.compose.recording.learning.seen import Before
+from straybit.targets.compose.recording.learning.seen import Before, has_word
 from straybit_faults.visit.templates import ENCODINGS
 
 
@@ -81,7 +81,7 @@ class Passwords:
     def _note(self, exchange: Exchange, fields: Iterable[Field], *, is_certain: bool) -> None:
         saved = self._saved.text if self._saved else ""
         for one in fields:
-            if one.value and (is_certain or not (saved and saved in one.value)):
+            if one.value and (is_certain or not (saved and has_word(one.value, saved))):
                 self._fields.add(one)
                 self._sendings.setdefault(one.value, _Sending(exchange, one, is_certain))
 
