@@ -12,7 +12,6 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from product import PASSWORD, ROOT
-from tenacity import retry, stop_after_delay, wait_fixed
 
 if TYPE_CHECKING:
     from playwright.sync_api import FilePayload, Page
@@ -66,16 +65,7 @@ def gitea_commit(page: Page, _: str) -> None:
 # -- MediaWiki -------------------------------------------------------------------------------------
 
 
-@retry(stop=stop_after_delay(TIMEOUT_MS / 1000), wait=wait_fixed(1), reraise=True)
-def reload_until_visible(page: Page, selector: str) -> None:
-    """A copy may serve an error page while its database starts."""
-    if not page.is_visible(selector):
-        page.reload()
-        raise TimeoutError(f"The page lacks {selector}.")
-
-
 def enter_wiki(page: Page) -> None:
-    reload_until_visible(page, "#pt-login a")
     page.click("#pt-login a")
     log_in(page, "[name=wpName]", "Tester")
 
@@ -88,6 +78,16 @@ def mediawiki_page(page: Page, word: str) -> None:
     page.fill("#wpTextbox1", f"We open at nine, says {word}.")
     page.click("#wpSave")
     page.wait_for_selector(f".mw-parser-output >> text={word}")
+
+
+def mediawiki_upload(page: Page, _: str) -> None:
+    enter_wiki(page)
+    page.click("#t-upload a")
+    page.wait_for_load_state("networkidle")
+    page.set_input_files("#wpUploadFile", MINUTES)
+    page.click("[name=wpUpload]")
+    page.click(".fullMedia a")
+    page.wait_for_selector("text=Lisbon")
 
 
 # -- Redmine ---------------------------------------------------------------------------------------
@@ -107,6 +107,18 @@ def redmine_issue(page: Page, word: str) -> None:
     page.fill("#issue_subject", f"The printer {word} is on fire")
     page.click("#issue-form [name=commit]")
     page.wait_for_selector("#flash_notice")
+
+
+def redmine_upload(page: Page, _: str) -> None:
+    open_project(page)
+    page.click("#main-menu a.files")
+    page.click("#content a.icon-add")
+    page.wait_for_load_state()
+    with page.expect_response("**/uploads.js*"):
+        page.set_input_files("input[type=file]", MINUTES)
+    page.click("#content [name=commit]")
+    page.click("a:text('minutes.txt')")
+    page.wait_for_selector("text=Lisbon")
 
 
 # -- WordPress -------------------------------------------------------------------------------------
@@ -131,8 +143,8 @@ def wordpress_upload(page: Page, _: str) -> None:
 
 STEPS: dict[str, dict[str, Callable[[Page, str], None]]] = {
     "gitea": {"issue": gitea_issue, "commit": gitea_commit},
-    "mediawiki": {"page": mediawiki_page},
-    "redmine": {"issue": redmine_issue},
+    "mediawiki": {"page": mediawiki_page, "upload": mediawiki_upload},
+    "redmine": {"issue": redmine_issue, "upload": redmine_upload},
     "wordpress": {"upload": wordpress_upload},
 }
 """Node-RED has none, since its editor sends all flows, which would replace a copy's old data."""
