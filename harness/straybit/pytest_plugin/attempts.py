@@ -52,7 +52,7 @@ class Attempts:
     def consider(self, invalid: InvalidTrial) -> None:
         """Decide whether a test that ended without a verdict gets another attempt.
 
-        If a busy machine is to blame, also slow the model of S3 down.
+        If a busy machine is to blame, also slow down straybit's built-in model of an S3 service.
         """
         from straybit.chaos.errors import Retry  # noqa: PLC0415 - only for tests with a cluster
 
@@ -67,16 +67,13 @@ class Attempts:
 
 
 def attempts_of(item: pytest.Item) -> Attempts:
-    """Return the record of how often a test has been tried, and why it was repeated."""
+    """Return the record of how often a test has been attempted, and why each retry was needed."""
     return item.stash.setdefault(_ATTEMPTS, Attempts())
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)  # before the deferred failures are forgotten
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Leave a test without a verdict if straybit's own proxy or clients caused its error.
-
-    InvalidTrial is raised instead of that error.
-    """
+    """Raise InvalidTrial (no verdict) if straybit's own proxy or clients caused a test's error."""
     attempts = item.stash.get(_ATTEMPTS, None)
     if attempts is None or attempts.watch is None or attempts.trials is None:
         return (yield)
@@ -115,7 +112,8 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 def _run_by_other_plugin(item: pytest.Item, nextitem: pytest.Item | None) -> bool:
     """Let a plugin such as pytest-rerunfailures run a test; return whether one has done so.
 
-    Only one plugin can run a test, and a hook cannot ask to come just before pytest's own.
+    pytest lets only one plugin run each test, and offers no way to order straybit's hook after
+    those of all other plugins. So this calls their hooks itself.
     """
     arguments = {"item": item, "nextitem": nextitem}
     hooks = item.config.hook.pytest_runtest_protocol.get_hookimpls()  # the last is called first

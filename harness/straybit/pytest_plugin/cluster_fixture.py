@@ -130,7 +130,10 @@ def cluster(
 
 
 def _begin_attempt(item: pytest.Item, options: dict[str, str]) -> ClusterTest:
-    """Create the record of a test's new attempt, and carry over what earlier attempts found."""
+    """Create the record of a test's next attempt, with the failures of its earlier attempts.
+
+    A test is attempted again if it got no verdict, for example.
+    """
     test = ClusterTest(options, earlier_attempts=list(attempts.attempts_of(item).earlier))
     if previous := item.stash.get(CLUSTER_TEST, None):
         test.earlier_summaries = previous.list_bad_attempts()
@@ -146,9 +149,10 @@ def _begin_trials(
     *,
     pool: Pool,
 ) -> Trials:
-    """Set up the object that creates a new test's trials on a running system.
+    """Create the object that runs a test's trials, and attach it to the test and to the cluster.
 
-    Their failures are deferred, since the test may still call `expect_outcome`.
+    A trial that finds harm does not fail at once, since the test may still accept that harm by
+    calling `expect_outcome`.
     """
     from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
     from straybit.pytest_plugin.starting import late_harm_of  # noqa: PLC0415 - as above
@@ -175,7 +179,7 @@ def _begin_trials(
 def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
     """Yield JUnit properties with the result of each of a test's storms and trials.
 
-    They also name the nodes that may not have read a flipped message.
+    Another property names the nodes that were sent a corrupted message, but may not have read it.
     """
     from straybit.report.storm.summary import headline_of  # noqa: PLC0415 - as above
 

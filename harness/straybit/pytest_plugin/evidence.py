@@ -29,12 +29,12 @@ from straybit.report.suite.story import list_spans, services_in, shift_to_zero
 from straybit.target import Backend
 
 _COUNTED: WeakKeyDictionary[Backend, set[int]] = WeakKeyDictionary()
-"""The writes to each running system that a test has counted as intact."""
+"""The workload's writes that a report has already counted as intact, for each running system."""
 
 
 @contextmanager
 def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterator[StormRecorder]:
-    """Collect a test's evidence for the report: its storms, timeline, data checks and logs.
+    """Collect a test's evidence for the report: its storms, timeline, lost writes and logs.
 
     The `spans`, `data` and `log` of the test are set after the `with` block.
     """

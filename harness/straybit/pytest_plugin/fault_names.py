@@ -26,7 +26,10 @@ def uses_fault(item: pytest.Item, kind: type) -> bool:
 
 
 def uses_name(item: pytest.Item, name: str) -> bool:
-    """Return whether a name occurs in a test, its fixtures, or the user's functions they call."""
+    """Return whether an identifier occurs in the code of a test or of its fixtures.
+
+    The user's functions that they call are searched, too.
+    """
     info = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
     definitions = info.name2fixturedefs.values() if info else ()
     fixtures = [overriding.func for *_, overriding in definitions]
@@ -36,7 +39,8 @@ def uses_name(item: pytest.Item, name: str) -> bool:
 def _walk(item: pytest.Item, fixtures: Sequence[object] = ()) -> Iterator[tuple[object, list[str]]]:
     """Yield each object that a test's code refers to, directly or through the user's functions.
 
-    For such a function, each item also has the names that occur in its code.
+    Each object is paired with a list. If the object is the test or one of the user's functions,
+    that list has the identifiers in its code; otherwise it is empty.
     """
     parameters = getattr(getattr(item, "callspec", None), "params", {})
     test = inspect.unwrap(getattr(item, "function", uses_fault))

@@ -34,9 +34,9 @@ _GUARD_OF_TEST: pytest.StashKey[AccessGuard] = pytest.StashKey()
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Note a test's compose file, so that its fixtures can be kept from the original application.
+    """Remember which compose file a test uses, to keep its fixtures from the original containers.
 
-    That file is the configured target, unless a fixture overrides it.
+    That is the file in pytest's settings, unless a fixture overrides it.
     """
     stash = item.config.stash
     if CLUSTER_FIXTURE in getattr(item, "fixturenames", ()):
@@ -92,9 +92,8 @@ def _guarding(
 def _find_guard(config: pytest.Config, file: Path) -> AccessGuard | None:
     """Return the guard that blocks a test's access to the original application's containers.
 
-    Return None unless that file's tests run on a copy.
-    These guards are cached by project and engine, too.
-    An earlier fixture may have chosen others for the same file.
+    Return None unless the given compose file is tested on a copy. Guards are cached by file,
+    compose project and Docker engine, since a fixture may change the last two.
     """
     from straybit.backends.containers.variables import users_environment  # noqa: PLC0415 - only for a compose file
 

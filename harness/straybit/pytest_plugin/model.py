@@ -24,7 +24,10 @@ from straybit.targets.reference.system import ClusterSystem
 def start_model(
     request: pytest.FixtureRequest, test: ClusterTest, pool: Pool, topology: Topology
 ) -> tuple[ReferenceCluster, ClusterSystem]:
-    """Start or reuse the model of S3 as a test's fixtures ask; return its cluster and system."""
+    """Start or reuse straybit's built-in model of an S3 service, as a test's fixtures set it up.
+
+    Return both the running cluster, and the `System` through which trials test it.
+    """
 
     def fixture(name: str) -> Any:  # noqa: ANN401 - a user can override each
         return request.getfixturevalue(f"straybit_{name}")
@@ -52,7 +55,7 @@ def start_model(
 def _get_cluster(
     pool: Pool, topology: Topology, backend: str, defences: str, seed: int, attempts: Attempts
 ) -> ReferenceCluster:
-    """Start or reuse the running model of S3 for a test, and return it.
+    """Start or reuse straybit's built-in model of an S3 service for a test, and return it.
 
     If it cannot start, fail the test with a plain message and without an internal traceback.
     """

@@ -1,4 +1,4 @@
-"""Leave a drafted suite out of a run that only passes by it, such as the project's own `pytest`.
+"""Skip collecting drafted tests in a run that is not meant for them, such as a plain `pytest`.
 
 Every pytest run imports this module, so it imports as little as possible.
 """
@@ -17,9 +17,10 @@ _LEFT_OUT: pytest.StashKey[set[Path]] = pytest.StashKey()
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Keep pytest from collecting a suite from `straybit init` that is for another system.
+    """Keep pytest from collecting tests that `straybit init` drafted for another application.
 
-    pytest does not call this hook for a folder that the user has named.
+    That is any application but the one that this run is configured to test. pytest does not call
+    this hook for a folder that the user has named.
     """
     if not is_other_suite(config, collection_path):
         return None

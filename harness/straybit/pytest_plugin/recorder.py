@@ -53,9 +53,9 @@ _CRASH = "???"
 
 
 class SuiteRecorder:
-    """Records the tests of a pytest run in its journal, and writes the report.
+    """Appends the result of each test of a pytest run to a journal file, and writes the report.
 
-    `suite` has members of the journal's `Suite`. It never raises OSError.
+    `suite` has the fields of that journal's `Suite` entry. The recorder never raises OSError.
     """
 
     def __init__(self, session: pytest.Session, suite: Mapping[str, Any]) -> None:
@@ -87,7 +87,7 @@ class SuiteRecorder:
         return not self._last_lines and os.getpid() == self._pid
 
     def start_test(self, nodeid: str) -> None:
-        """Record that a test has started."""
+        """Write to the journal file of the pytest run that a test has started."""
         if self._is_open:
             with DeferredSignals():
                 self._journal.start_test(nodeid)
@@ -205,9 +205,9 @@ class SuiteRecorder:
         return f"pytest exited with code {code} for a reason outside the tests"
 
     def _forbid_untested(self) -> str:
-        """Fail a pytest run that has left services untested, under `--straybit-forbid-skip`.
+        """Under `--straybit-forbid-skip`, fail a pytest run that has left some services untested.
 
-        Return the reason, or an empty string.
+        Return the reason for that failure, or an empty string if there is none.
         """
         has_passed = self._session.exitstatus == pytest.ExitCode.OK
         if not (has_passed and self._untested and is_on(self._config, "forbid-skip")):
@@ -218,7 +218,7 @@ class SuiteRecorder:
         return reason
 
     def _require_some_test(self) -> None:
-        """Fail a run in which every test that uses straybit was skipped. Its report says why."""
+        """Fail a pytest run in which every test that uses straybit was skipped, and print why."""
         statuses = {test.status for test in self._journal.tests if test.uses_straybit}
         if statuses == {SKIPPED} and self._session.exitstatus == pytest.ExitCode.OK:
             self._session.exitstatus = pytest.ExitCode.TESTS_FAILED
@@ -305,16 +305,19 @@ def _duration_of(report: _Report) -> float:
 
 
 def _choose_folder(config: pytest.Config) -> Path:
-    """Return the folder for the report of a pytest run.
+    """Return the folder in which straybit writes its report on a pytest run.
 
-    With `--straybit-check`, that is a subfolder, so that it does not replace that option's report.
+    `--straybit-check` writes a report of its own to the usual folder, so a subfolder is used then.
     """
     folder = report_folder(config)
     return folder / "pytest" if is_on(config, "check") else folder
 
 
 def _checksum_target(config: pytest.Config) -> int | None:
-    """Return the CRC-32 of the compose files and the description that the run names, if any."""
+    """Return a CRC-32 of the compose files and the description of the application under test.
+
+    Return None if pytest's settings name no such files, or if they cannot be read.
+    """
     if not (name := setting(config, "target")):
         return None
     from straybit.targets.compose.description.checksum import checksum_files  # noqa: PLC0415 - only with a target

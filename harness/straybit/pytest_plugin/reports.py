@@ -37,12 +37,12 @@ CLUSTER_FIXTURE = "straybit_systems"
 class ClusterTest:
     """The record of what one test with a cluster did, from which its report is made.
 
-    `options` repeat the test, and `replay` repeats its last trial.
-    `about` has the members of a journal's `RunStarted` that describe the cluster.
-    `needs_pytest` means that `straybit replay` would lack the target, its traffic or its probe.
-    `pace` is the factor of slow motion; the budgets in records are already multiplied by it.
-    `earlier_attempts` says why each earlier attempt had no verdict.
-    `status` is that of its first phase that did not pass.
+    `options` are the pytest options that repeat the test, and `replay` is the command that repeats
+    its last trial. `about` describes the cluster, with fields of `RunStarted`. `needs_pytest` means
+    that `straybit replay` cannot work, since the system, its traffic or its probe comes from a
+    fixture. `pace` is how many times slower than normal the cluster ran; recorded budgets include
+    that factor. `earlier_attempts` says why each earlier attempt had no verdict. `status` is the
+    result of the first phase (setup, call or teardown) that did not pass.
     """
 
     options: dict[str, str]
@@ -67,14 +67,15 @@ class ClusterTest:
 
     @property
     def storms(self) -> tuple[StormRecord, ...]:
-        """The storms that the test has begun."""
+        """The records of the storms that this pytest test has started so far."""
         return tuple(self.trials.storms) if self.trials else ()
 
     @property
     def needs_whole_test(self) -> bool:
         """Whether a failure can only be repeated by running its test, not by `straybit replay`.
 
-        That is so on a user's system if the last trial did no harm, since its replay would pass.
+        That command repeats only the last trial. So this is true if the test ran on the user's own
+        services, and its last trial showed no harm.
         """
         from straybit.outcome import DANGEROUS  # noqa: PLC0415 - only for tests with a cluster
 
@@ -133,7 +134,7 @@ USES_STRAYBIT = "straybit_used"
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test if a trial saw harm that it did not expect, or it has an unaccepted gap."""
+    """Fail a test if one of its trials saw unexpected harm, or left a gap that is not accepted."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     if trials is None:
         return (yield)
@@ -219,7 +220,8 @@ def _uses_cluster(item: pytest.Item) -> bool:
 def is_reported(item: pytest.Item) -> bool:
     """Return whether a test uses straybit's fixtures, so that the run needs straybit's report.
 
-    With `--straybit-check`, `straybit_link` does not count, since that option reports it itself.
+    With `--straybit-check`, the fixture `straybit_link` does not count, since that option writes a
+    report of its own.
     """
     uses_link = "straybit_link" in getattr(item, "fixturenames", ())
     return _uses_cluster(item) or (uses_link and not is_on(item.config, "check"))
@@ -347,7 +349,7 @@ def describe_item(item: pytest.Item) -> ReportedTest:
 def _declared(item: pytest.Item, name: str) -> list[str]:
     """Return the strings in a module-level list of a test's file, such as `straybit_not_tested`.
 
-    `init` drafts these lists.
+    `straybit init` writes such lists to say what its drafted tests leave out.
     """
     lines = getattr(getattr(item, "module", None), name, None) or []
     return list(map(str, lines if isinstance(lines, list | tuple) else [lines]))
@@ -403,7 +405,8 @@ def _must_run(item: pytest.Item) -> bool:
 def _uses_straybit(module: pytest.Collector) -> bool:
     """Return whether a skipped test module uses straybit, judging by its source code.
 
-    That is so if it names one of straybit's fixtures, and always with `--straybit-check`.
+    It does if a function takes one of straybit's fixtures. With `--straybit-check`, every module
+    counts.
     """
     if is_on(module.config, "check"):
         return True
@@ -467,7 +470,7 @@ def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] 
 
 
 def _replay_from_error(error: BaseException | None) -> str:
-    """Return the command that repeats the trial whose expectation failed, if the error has it."""
+    """Return the `straybit replay` command that a failed trial has put into an exception, or ""."""
     from straybit.chaos.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
 
     if isinstance(error, TrialFailed | InvalidTrial) and error.replay:

@@ -30,9 +30,10 @@ class AnyScreen(Protocol):
     silent_since: float
 
     def write_line(self, line: str, *, is_announcement: bool = False) -> None:
-        """Print a line that stays on the terminal.
+        """Print a permanent line on the terminal, as opposed to the changing status line.
 
-        If it `is_announcement`, other processes may print the same one.
+        `is_announcement` marks a notice of what straybit is about to do, which several of
+        pytest-xdist's workers may print alike.
         """
 
     def show_status(self, status: Status, /) -> None:

@@ -46,16 +46,17 @@ class Selection:
             self._before_split = list(items)
 
     def uses_straybit(self, session: pytest.Session) -> bool:
-        """Return whether any selected test uses straybit.
+        """Return whether any test that this pytest run has selected uses straybit.
 
         The tests that pytest-split has given to other CI jobs count, too.
         """
         return any(map(is_reported, [*session.items, *self._before_split]))
 
     def describe(self, session: pytest.Session) -> dict[str, Any]:
-        """Return the ids of the collected and the repeated tests, for the run's journal.
+        """Return the ids of the tests that pytest has collected, to save with the run's results.
 
-        The result has members of the journal's `Suite`, as built-in types.
+        They include the tests before pytest-split took its share, and pytest-repeat's repetitions.
+        The dictionary has fields of `Suite`, as built-in types.
         """
         selected = set(session.items)
         collected = [item for item in self._collected if item in selected or is_reported(item)]

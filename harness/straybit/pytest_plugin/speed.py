@@ -20,16 +20,19 @@ _BY_BACKEND: pytest.StashKey[dict[str, ModelSpeed]] = pytest.StashKey()
 
 @dataclass
 class ModelSpeed:
-    """The factor by which the model of S3 is slowed down on a busy machine.
+    """How many times slower than normal the built-in model of S3 runs, to suit a busy machine.
 
-    It never falls, since a machine that was busy tends to stay so.
+    The model is never sped up again, since a machine that was busy tends to stay so.
     """
 
     factor: int
     is_fixed: bool = False
 
     def slow_down(self) -> bool:
-        """Double the slowdown of the model of S3, and return whether that was possible."""
+        """Make the built-in model of an S3 service run at half its current speed, if possible.
+
+        Return False if its speed is fixed, or is already the lowest.
+        """
         if self.is_fixed or self.factor >= MAX_FACTOR:
             return False
         self.factor *= 2
@@ -37,7 +40,7 @@ class ModelSpeed:
 
 
 def find_speed(config: pytest.Config, backend: str, wanted: str | int) -> ModelSpeed:
-    """Return the factor by which to slow the model of S3 down for a test.
+    """Return how many times slower than normal the built-in model of S3 should run in a test.
 
     `wanted` is the value of `straybit_slow_motion`.
     """

@@ -53,11 +53,11 @@ PATCH: pytest.StashKey[PatchedFiles] = pytest.StashKey()
 """The fix that a second run tries."""
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 _MISTAKES: WeakKeyDictionary[Pool, dict[str, str]] = WeakKeyDictionary()
-"""Why a named target could not be used in a run."""
+"""The error message for each named target whose description has made its start fail."""
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:
-    """Make straybit's error messages name its pytest options, and not those of its own commands.
+    """Make straybit's error messages name pytest options, and not options of its own command line.
 
     This lasts until the end of the current test.
     """
@@ -69,10 +69,11 @@ def advise_pytest_options(request: pytest.FixtureRequest) -> None:
 def check_model_settings(
     config: pytest.Config, changed: Mapping[str, str], *, is_named: bool
 ) -> None:
-    """Tell the user that some options apply only to the model of S3, not to their own system.
+    """Tell the user about options that only affect the built-in model of S3, not their system.
 
-    A target from a fixture may be built from these `changed` options,
-    or share a suite with the model.
+    That is no error: a fixture may build the user's system from the `changed` options, or other
+    tests may use the model. Only `--straybit-defences` fails the test, if the system `is_named` in
+    pytest's settings.
     """
     announced = config.stash.setdefault(_ANNOUNCED, set())
     for name, value in changed.items():
@@ -168,9 +169,10 @@ def get_system(
 
 
 def _note_fixable(item: pytest.Item, system: ComposeSystem) -> None:
-    """Keep a test's running system, so that a compose fix can be tried if the test fails.
+    """Remember a test's running copy, so that a compose fix can be suggested if the test fails.
 
-    A fix is for the user's files as they are, and not for an update that a run has chosen.
+    A fix changes the user's current compose files. So nothing is remembered if the run tests other
+    images or another revision.
     """
     copy = system.backend.services.copy
     is_as_written = copy and not (copy.update.images or copy.update.revision)
@@ -193,9 +195,10 @@ def late_harm_of(systems: Pool) -> LateHarmWatch:
 def forget_faults_with_test(
     request: pytest.FixtureRequest, target: Target | Compose, systems: Pool
 ) -> None:
-    """Stop watching a system for delayed harm when its test ends, unless it is a compose file's.
+    """Arrange that straybit stops probing a custom system for delayed harm when its test ends.
 
-    A fixture may have made such a system, which must not be probed without its other fixtures.
+    Such a system may come from a fixture, and must not be probed once the test's other fixtures are
+    torn down. A compose application is still probed.
     """
     from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as in `get_system`
 
@@ -272,7 +275,7 @@ def skip_without_writes(item: pytest.Item, cluster: Cluster) -> None:
 def releasing_disks(cluster: Cluster, test: ClusterTest) -> Iterator[None]:
     """Clean up a test's disk faults at the end of a `with` block.
 
-    If the test has failed, the data that the drivers wrote stays in the stores.
+    If the test has failed, straybit's test data is left in the stores instead of being deleted.
     """
     try:
         yield

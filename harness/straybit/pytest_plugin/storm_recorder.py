@@ -35,8 +35,9 @@ from straybit.report.suite.story import ReportedTest
 class StormRecorder(StormWatcher):
     """Collects the evidence of each round of a test's storms, and saves it to disk at once.
 
-    It adds `data`, `effects` and `log` to each round, and shows progress.
-    `describe_test` returns the test without evidence. For `counted`, see `check_data`.
+    That is what became of the workload's writes, the faults' effects, and the services' log lines.
+    It also shows progress. `describe_test` returns the test's entry for the report, without
+    evidence. For `counted`, see `check_data`.
     """
 
     trials: Trials
@@ -48,7 +49,7 @@ class StormRecorder(StormWatcher):
 
     def __post_init__(self) -> None:
         self.unspooled: list[TrialHistory] = []
-        """The histories of rounds that the spool could not take."""
+        """The histories of the rounds that could not be saved to disk."""
         self._rounds: set[Trial] = set()
         self._running: Trial | None = None
         self.spool.clear()  # of an earlier attempt
@@ -61,7 +62,7 @@ class StormRecorder(StormWatcher):
         self.report_step(describe_start(storm))
 
     def round_began(self, storm: StormRecord, plan: str) -> None:
-        """Remember the trial of a storm's new round, and where its log lines begin."""
+        """As a storm's round begins, remember its trial and where the services' logs now end."""
         self._logs = LogReader(self.trials.system.backend, self.home)
         self._running = self.trials.made[-1]
         self._rounds.add(self._running)
@@ -91,7 +92,7 @@ class StormRecorder(StormWatcher):
     def save(self) -> None:
         """Save the current records of the test's storms to disk.
 
-        An expectation can still fail a round after the storms have ended.
+        They can change after a storm has ended, since the test's assertions can still fail a round.
         """
         if self.trials.storms:
             with DeferredSignals():
@@ -108,7 +109,7 @@ class StormRecorder(StormWatcher):
         return dataclasses.replace(self.trials, made=others)
 
     def other_faults(self, periods: Iterable[FaultPeriod]) -> list[FaultPeriod]:
-        """Return the records of those faults that belong to no round of a storm.
+        """Return the given faults of a test, except those that a storm has applied.
 
         The faults of trials that do not count for the test's result are left out, too.
         """

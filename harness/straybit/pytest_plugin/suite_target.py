@@ -75,7 +75,10 @@ def require_suite_target(config: pytest.Config, test_file: Path) -> None:
 
 
 def is_other_suite(config: pytest.Config, folder: Path) -> bool:
-    """Return whether a folder has a suite from `straybit init` that tests another system."""
+    """Return whether a folder has tests that `straybit init` drafted for another application.
+
+    That is any application but the one that this pytest run is configured to test.
+    """
     is_drafted = all((folder / name).is_file() for name in (DESCRIPTION, SETTINGS, TESTS))
     return is_drafted and _find_mismatch(config, folder / TESTS) is not None
 
@@ -106,9 +109,9 @@ def _target_in(arguments: Sequence[str]) -> str:
 
 
 def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return the pytest configuration of a test's suite, if it names another system to test.
+    """Return a test file's own pytest configuration, if that names another system than this run's.
 
-    Return None if this run uses the same target, or the user has chosen one explicitly.
+    Return None if both name the same system to test, or if the user has chosen one explicitly.
     """
     suite = None if is_target_explicit(config) else _find_unread_config(config, test_file)
     if suite is None:
@@ -118,10 +121,10 @@ def _find_mismatch(config: pytest.Config, test_file: Path) -> _SuiteConfig | Non
 
 
 def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
-    """Return the configuration file of a test's own suite, if this pytest run has not read it.
+    """Return the pytest configuration above a test file, if this pytest run has not read it.
 
-    That is the nearest one that names a target.
-    A suite without any target is meant for the reference cluster.
+    Prefer the nearest configuration file that names a system to test. If none does, return the
+    nearest of all: its tests are meant for straybit's built-in reference cluster.
     """
     nearest = None
     for suite in _configs_above(test_file):

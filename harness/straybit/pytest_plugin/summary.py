@@ -34,9 +34,10 @@ def _selection_of(session: pytest.Session) -> Selection:
 
 
 def _starts_journal(session: pytest.Session) -> bool:
-    """Return whether to start recording a pytest run now, as its collected tests use straybit.
+    """Return whether to start the journal file of a pytest run, as its tests use straybit.
 
-    `--straybit-check` collects them again in other processes, which must not touch the journal.
+    Return False with `--straybit-check`. That option collects the tests again in other processes,
+    which must not touch the journal.
     """
     return not is_on(session.config, "check") and _selection_of(session).uses_straybit(session)
 
@@ -45,7 +46,7 @@ def _marker(config: pytest.Config) -> Path:
     """Return the file by which xdist's workers tell the main process that tests use straybit.
 
     The main process knows only the ids of tests, and a worker may crash before its first report.
-    The file has what `Selection` describes.
+    The file lists the collected tests; see `Selection.describe`.
     """
     return report_folder(config) / f".collected-{config.stash[RUN_ID]}"
 

@@ -15,9 +15,9 @@ _REHEARSAL = "rehearse_update"
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """With `--straybit-update-from`, deselect the cluster tests that do not test an update.
+    """With `--straybit-update-from`, keep only the cluster tests that upgrade the application.
 
-    Raises UsageError if no test rehearses one.
+    Tests without a cluster are kept, too. Raises UsageError if no test rehearses an upgrade.
     """
     if not setting(config, "update-from"):
         return

@@ -27,9 +27,10 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_pycollect_makeitem(
     collector: pytest.Module | pytest.Class,
 ) -> Generator[None, object, object]:
-    """Do not collect tests marked `with_writes` if nothing writes through the application.
+    """Leave out the tests marked `with_writes` if straybit cannot write through the application.
 
-    It is as if they were not written yet. Each run names that as not tested.
+    They are not collected, so they don't count as skipped. Each run lists such writes as not
+    tested.
     """
     made = yield
     items = made if isinstance(made, list) else ()

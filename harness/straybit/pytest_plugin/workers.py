@@ -39,7 +39,7 @@ def _read_project() -> list[str]:
 
 
 def refuse_shared_application(item: pytest.Item, target: object) -> None:
-    """Stop a parallel run if its xdist workers would work in place on one compose application."""
+    """Stop a parallel pytest run if its workers would all test the user's own containers."""
     worker = getattr(item.config, "workerinput", {})
     if worker.get("workercount", 1) < 2:
         return
@@ -88,7 +88,7 @@ def _may_run_elsewhere(item: pytest.Item, dist: str) -> bool:
 
 
 def _identify_target(item: pytest.Item) -> object:
-    """Return a value that is equal for tests whose fixtures give them the same system to test."""
+    """Return a key that is equal for two tests if their fixtures choose the same system to test."""
     fixtures = getattr(item, "_fixtureinfo", None)  # pytest has no public way to ask
     definitions = fixtures.name2fixturedefs.get(_TARGET_FIXTURE) if fixtures else None
     if not definitions:
@@ -114,7 +114,11 @@ def _batch_of(item: pytest.Item, dist: str) -> str:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Note in a test's report that it did not run, as other xdist workers need its application."""
+    """Mark a test's report if straybit refused to run the test in a pytest-xdist worker.
+
+    It refuses if several workers would use the same containers. The mark is for xdist's main
+    process.
+    """
     report = yield
     if _REFUSAL in item.stash:
         vars(report)[_REFUSED] = item.stash[_REFUSAL]
@@ -123,7 +127,7 @@ def pytest_runtest_makereport(
 
 @pytest.hookimpl(tryfirst=True)  # before it counts as an error of the test
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """End the run with a usage error if an xdist worker has refused to share an application."""
+    """End the run with a usage error if several xdist workers would use the same containers."""
     is_from_worker = hasattr(report, "node")
     if is_from_worker and hasattr(report, _REFUSED):
         raise pytest.UsageError(getattr(report, _REFUSED))

@@ -36,7 +36,7 @@ class FixEvidence(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def list_causes(finding: Finding | None) -> list[Explanation]:
-    """Return the causes of a test's failure, including those of the defects that it lists."""
+    """Return the diagnosed causes of a test's failure, and of each defect reported with it."""
     if finding is None:
         return []
     return [*finding.explanations, *(one for part in finding.defects for one in part.explanations)]
@@ -45,9 +45,9 @@ def list_causes(finding: Finding | None) -> list[Explanation]:
 def export_evidence(
     item: pytest.Item, system: ComposeSystem, failure: BaseException
 ) -> dict[str, Any]:
-    """Return the evidence for fixing a failed test, as built-in types that xdist can send.
+    """Return the data from which a compose fix for a failed test is derived, for xdist to send.
 
-    They have the form of a `FixEvidence`.
+    It is a `FixEvidence`, converted to built-in types.
     """
     original = system.require_copy("A fix").original
     files = [original.description_file.path] if original.description_file else original.files
@@ -64,8 +64,8 @@ def export_evidence(
 def hold_back_remedies(failure: BaseException) -> None:
     """Remove the suggested compose changes from a failure's message, until they have been tried.
 
-    A pointer to the summary at the end of the run takes their place.
-    The steps that save the data are left out, too.
+    The message points to the summary at the end of the run instead. The instructions for saving the
+    user's data before such a change are removed, too.
     """
     if isinstance(failure, TrialFailed) and failure.advice:
         failure.reword_advice(*_reword(failure.advice_parts))

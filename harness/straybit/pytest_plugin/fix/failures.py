@@ -1,8 +1,8 @@
-"""Collect what a fix needs from the failed tests, and keep its remedies out of their messages.
+"""Collect the data for a compose fix from failed tests, and keep untried fixes out of messages.
 
-Reports are masked, and a password is often also the name of a service or a folder.
-So a worker adds the real values to its report, and the controller removes them before any other
-plugin sees it.
+Secrets are masked in reports, and a password is often also the name of a service or a folder. So a
+worker adds the unmasked values to its report, and xdist's main process removes them before any
+other plugin sees it.
 
 Every pytest run imports this module, so it imports as little as possible.
 """
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from straybit.targets.compose.system.system import ComposeSystem
 
 SYSTEM: pytest.StashKey[ComposeSystem] = pytest.StashKey()
-"""The system of a test, if a fix can be tried for it."""
+"""A test's running application, if a compose fix can be tried on it."""
 EVIDENCE: pytest.StashKey[dict[str, dict[str, Any]]] = pytest.StashKey()
 """Each test's `FixEvidence` as built-in types, in the process that writes the report."""
 _ATTRIBUTE = "straybit_unmasked"
@@ -48,7 +48,10 @@ class Failures:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # after the advice has been added
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
-        """Keep untried fixes out of a test's failure message, since they may lose data."""
+        """Remove suggested compose changes from a test's failure message, since they are untried.
+
+        Such a change could lose the user's data.
+        """
         __tracebackhide__ = True
         try:
             return (yield)
@@ -64,7 +67,7 @@ class Failures:
     def pytest_runtest_makereport(
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Attach the evidence for a suggested fix to pytest's last report of a failed test."""
+        """Add the data from which a compose fix is derived to a failed test's teardown report."""
         report = yield
         if report.when == "teardown" and SYSTEM in item.stash:
             from straybit.pytest_plugin.fix.evidence import export_evidence  # noqa: PLC0415 - as above

@@ -1,4 +1,4 @@
-"""The plugin of the second run. It applies the fix to each new copy, before the test begins."""
+"""The plugin of the pytest run that tries a compose fix: it applies the fix to each new copy."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from straybit.targets.compose.maintenance.whole.fix_steps import ApplyFix
 from straybit.targets.compose.system.system import ComposeSystem
 
 _ORDINARY_EVENTS = frozenset(fault.__name__ for fault in (Reboot, OrderlyReboot, DownAndUp))
-"""The faults after which an unharmed copy still counts as the fixed application."""
+"""The faults after which an unharmed copy with a compose fix can be reused by the next test."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add the pytest option for the folder that describes the fix to try in this run."""
+    """Add the internal pytest option that names the folder with a suggested compose fix to try."""
     parser.addoption(OPTION, type=Path)
 
 
@@ -46,9 +46,10 @@ class _Hooks:
 
     @pytest.hookimpl(tryfirst=True)  # before pytest's own, which runs the test for the last time
     def pytest_runtest_call(self, item: pytest.Function) -> None:
-        """Apply the suggested fix to a test's copy before the test, unless the copy has it.
+        """Before a test runs, apply straybit's suggested compose fix to its copy, if not done yet.
 
-        Run a test several times if it has failed because of a race.
+        A test that had failed because of a race is then run several times, since it may pass by
+        luck.
         """
         trials, system = _system_of(item)
         if system.require_copy("A fix").lacks_patch:
@@ -72,7 +73,7 @@ class _Hooks:
     def pytest_runtest_makereport(
         self, item: pytest.Item
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Let the next test reuse the copy with the suggested fix, if that copy is unharmed."""
+        """Let the next test reuse an unharmed copy to which a suggested compose fix was applied."""
         report = yield
         if report.when == "call" and report.passed:
             _keep_unharmed_copy(*_system_of(item))
@@ -95,9 +96,9 @@ def _system_of(item: pytest.Item) -> tuple[Trials, ComposeSystem]:
 
 
 def _keep_unharmed_copy(trials: Trials, system: ComposeSystem) -> None:
-    """Let the next test reuse a copy that has only had ordinary events, such as a reboot.
+    """Let the next test reuse a copy whose only faults were reboots, or compose's `down` and `up`.
 
-    The pool still checks the copy before it hands it to the next test.
+    The copy's health is still checked before that test gets it.
     """
     own = (trial for trial in trials.made if trial not in trials.asides)
     kinds = {period.kind for trial in own for period in trial.history.faults}

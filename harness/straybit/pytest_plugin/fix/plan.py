@@ -1,4 +1,4 @@
-"""The files through which a run of pytest and its second run talk. They are not masked."""
+"""The unmasked files through which pytest talks to the second run that tries a compose fix."""
 
 from __future__ import annotations
 
@@ -48,20 +48,20 @@ class PlanFolder:
         return self.path / "report"
 
     def write_plan(self, plan: Plan) -> None:
-        """Store the instructions for the pytest run that tries a suggested fix."""
+        """Write the file that tells a second pytest run which compose fix to try."""
         (self.path / "plan.json").write_bytes(msgspec.json.encode(plan))
 
     def read_plan(self) -> Plan:
-        """Read the instructions for the pytest run that tries a suggested fix."""
+        """Read the file that tells a second pytest run which compose fix to try."""
         return _PLANS.decode((self.path / "plan.json").read_bytes())
 
     def add_move(self, move: Move) -> None:
-        """Store what a suggested fix has done to the data of one copy of the application."""
+        """Save to a file whether applying a suggested compose fix has kept the data of one copy."""
         with (self.path / "moves.ndjson").open("ab") as file:
             file.write(msgspec.json.encode(move) + b"\n")
 
     def read_moves(self) -> list[Move]:
-        """Return what a suggested fix has done to the data of each copy so far."""
+        """Return, for each copy so far, whether a suggested compose fix has kept its data."""
         with suppress(FileNotFoundError):
             whole_lines, _, _ = (self.path / "moves.ndjson").read_bytes().rpartition(b"\n")
             return _MOVES.decode_lines(whole_lines)

@@ -49,9 +49,9 @@ class Proposal:
         """The changes that the failures call for. It is empty if none changes a compose file."""
 
     def try_out(self) -> TriedFix:
-        """Try the suggested fix on a copy, and save its patch and script if it proves good.
+        """Try a suggested compose fix on a copy, and save its patch and script if it proves safe.
 
-        Ctrl-C ends that without a verdict.
+        Ctrl-C ends the attempt without a verdict.
         """
         began = time.monotonic()
         try:
@@ -116,9 +116,10 @@ class Proposal:
 
 
 def _read_evidence(config: pytest.Config, tests: Sequence[SuiteTest]) -> dict[str, FixEvidence]:
-    """Return, by test id, what each failed test has recorded for suggesting a compose fix.
+    """Return the data from which a compose fix is derived, for each failed test by its id.
 
-    Only the first application whose failures call for a change of its compose files counts.
+    If the run tests several applications, only one is chosen: the first with a failure that a
+    change of its compose files could fix.
     """
     exported = config.stash[EVIDENCE]
     failed = [test.id for test in tests if test.status == FAILED and test.id in exported]
@@ -136,7 +137,7 @@ def _unmask(test: SuiteTest, evidence: Mapping[str, FixEvidence]) -> SuiteTest:
 
 
 def _list_mended(test: SuiteTest, fix: Fix) -> list[Explanation]:
-    """Return those causes of a test's failure that a suggested fix addresses."""
+    """Return the diagnosed causes of a test's failure that a suggested compose fix would remove."""
     causes = list_causes(finding_of(test))
     return [cause for cause in causes if any(change in fix.changes for change in cause.changes)]
 
@@ -157,9 +158,10 @@ def _write_files(offer: Offer, folder: Path) -> Iterator[tuple[str, str]]:
 
 
 def _choose_move(second: SecondRun) -> Move:
-    """Return the worst effect that a suggested fix has had on the data of any copy.
+    """Return the worst result, such as lost data, of applying a suggested compose fix to copies.
 
-    If it was applied to no copy, return no verdict, with the first reason that a test gave.
+    If the fix was applied to no copy, the result is "no verdict", with the first reason that a test
+    gave.
     """
     if second.moves:
         return min(second.moves, key=lambda move: list(MoveResult).index(move.result))
@@ -170,9 +172,10 @@ def _choose_move(second: SecondRun) -> Move:
 def _judge(
     id: str, test: SuiteTest | None, causes: Sequence[Explanation], runs: int
 ) -> RepeatedTest:
-    """Return the result of running a failed test again with the suggested fix.
+    """Return the result of running a failed test again with straybit's suggested compose fix.
 
-    Its causes are compared by their kinds, since the rest is masked in that run's report.
+    If the test fails again, only the kinds of the old and the new causes are compared, since
+    secrets are masked in the second run's report.
     """
     if test is None or test.status == NOT_RUN:
         return RepeatedTest(id=id, status=NOT_RUN, runs=runs, reason="it has not run again.")

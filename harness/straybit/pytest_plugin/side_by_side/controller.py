@@ -1,4 +1,4 @@
-"""The controller's side: it answers the workers, and keeps the seed that they share."""
+"""The part of a parallel run in xdist's main process, which answers the workers' requests."""
 
 from __future__ import annotations
 
@@ -25,14 +25,18 @@ from straybit.targets.compose.copying.footprint import Footprint
 from straybit.targets.compose.copying.handover import Handover
 
 CLEANUP_TIMEOUT_S = 120.0
-"""How long interrupted workers may take to remove their copies. Their guardians go on after it."""
+"""How long interrupted workers may take to remove their copies.
+
+After that, each worker's cleanup process (its guardian) goes on removing them.
+"""
 
 
 class Controller:
     """The plugin in pytest-xdist's main process that hands out tests to the workers.
 
-    It also passes on the snapshot (the seed) from which the workers make their copies.
-    `cores` have set the number of workers, and are None if the user has chosen it.
+    It also passes on the snapshot of the application from which the workers make their copies.
+    `cores` is the measurement of the CPUs that decided the number of workers, or None if the user
+    has chosen that number.
 
     Each worker's messages arrive in a thread of its own. `lock` guards all members.
     """
@@ -239,7 +243,7 @@ class SideBySide(LoadScheduling):  # type: ignore[misc]  # xdist ships no types
     ) -> None:
         """Ignore pytest-xdist's notice that a worker has completed a test.
 
-        xdist also says that of the tests that a worker leaves to others.
+        It cannot be trusted: a worker also sends it for tests that it has left to other workers.
         """
 
     def mark_test_pending(self, item: str) -> None:

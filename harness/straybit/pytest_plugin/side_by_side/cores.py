@@ -15,7 +15,7 @@ COPIES_PER_CORE = 2
 MAX_WORKERS = 8
 """The most workers of a run. With more, a drafted suite would still wait for its storm."""
 SAMPLE_S = 0.3
-"""How long the processors are watched, if the last minute had any load that matters."""
+"""How long the CPU load is sampled, if the load average of the last minute matters."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,7 +31,10 @@ class Cores:
         return _count_workers(self.total - self.busy)
 
     def describe_load(self) -> str:
-        """Return a clause that says that other programs' CPU load limits parallel tests; or ""."""
+        """Return a message if other programs' CPU load reduces the number of parallel tests.
+
+        Return an empty string if it does not.
+        """
         if self.workers == _count_workers(self.total):
             return ""
         return f"other programs keep {self.busy:.1f} of {self.total} cores busy. -n overrides that"

@@ -2,6 +2,6 @@
 
 CHANNEL = "straybit_channel"
 OWNER = "straybit_owner"
-"""The key for what identifies the controller in the labels of a seed."""
+"""The key for the main process's identity, with which a shared snapshot is labelled."""
 IS_LIVE = "straybit_is_live"
 """The key for whether the controller shows a status."""

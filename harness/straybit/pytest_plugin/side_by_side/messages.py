@@ -17,9 +17,9 @@ class _Message(msgspec.Struct, frozen=True, tag=True):
 
 
 class Collected(_Message, frozen=True):
-    """An xdist worker's message that it has collected the tests.
+    """A message in which an xdist worker tells the main process that it has collected the tests.
 
-    `long` has the numbers of those that take long.
+    `long` has the indexes of the slow tests, which should start early.
     """
 
     long: list[int]
@@ -54,10 +54,10 @@ class FindSeed(_Message, frozen=True):
 
 
 class ShareSeed(_Message, frozen=True):
-    """An xdist worker's message that shares the snapshot from which it made a working copy.
+    """A message in which an xdist worker offers its snapshot of the application to the others.
 
-    That snapshot of the application's files is called the seed.
-    The reply means that the main process will delete it at the end of the run.
+    The worker has made a copy from those files, and that copy works. The code calls such a snapshot
+    the seed. The main process's reply means that it will delete the snapshot at the end of the run.
     """
 
     handover: Handover
@@ -65,9 +65,9 @@ class ShareSeed(_Message, frozen=True):
 
 
 class Line(_Message, frozen=True):
-    """A line that an xdist worker asks the main process to print.
+    """A line of output that an xdist worker asks the main process to print.
 
-    An announcement that several workers send is printed for only one of them.
+    If several workers send the same announcement, it is printed for only one of them.
     """
 
     text: str
@@ -75,7 +75,7 @@ class Line(_Message, frozen=True):
 
 
 class Waiting(_Message, frozen=True):
-    """An xdist worker's message on what its test is waiting for; see `Status`."""
+    """A message in which an xdist worker tells the main process what its test is waiting for."""
 
     test: str
     activity: str
@@ -97,7 +97,8 @@ class Finished(_Message, frozen=True):
 class Reply(_Message, frozen=True):
     """The reply of xdist's main process to a worker's request.
 
-    It has the next test, or the shared snapshot of the application, if the worker asked for that.
+    Depending on the request, it has the worker's next test, or the snapshot of the application from
+    which copies are made.
     """
 
     test: int | None = None

@@ -7,7 +7,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
 QUICK_FIRST = 2
-"""How many tests precede the long ones: in an application, the reboot, and `down` and `up`."""
+"""How many quick tests run before the long ones.
+
+In the drafted suite of an application, they are the test of a reboot, and that of `down` and `up`.
+"""
 
 
 @dataclass
@@ -27,7 +30,7 @@ class _Worker:
 def order_tests(count: int, long: Collection[int]) -> list[int]:
     """Return the order in which to run parallel tests: a few quick ones, the long ones, the rest.
 
-    That gives early verdicts, and keeps the `long` tests from ending late.
+    The user thus gets the first verdicts early, and no long test starts near the end of the run.
     """
     quick = [test for test in range(count) if test not in long]
     return [*quick[:QUICK_FIRST], *sorted(long), *quick[QUICK_FIRST:]]
@@ -122,9 +125,9 @@ class Rota:
         self._waiting.append(name)
 
     def choose_alone(self) -> str:
-        """Return the paused pytest-xdist worker that may now run its test alone, or "".
+        """Choose a pytest-xdist worker that waits to run its test while no other test runs.
 
-        The other workers go first, for as long as they have tests.
+        Return its name, or "" if none is waiting or the other workers still have tests to run.
         """
         others = (one for name, one in self._admitted.items() if name not in self._waiting)
         if not self._waiting or not all(worker.is_done for worker in others):

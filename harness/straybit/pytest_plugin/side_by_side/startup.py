@@ -39,7 +39,10 @@ def choose_workers(config: pytest.Config) -> None:
 
 
 def register_worker(config: pytest.Config) -> None:
-    """Register the plugin that asks for tests, if this is a worker of straybit's parallel run."""
+    """In a pytest-xdist worker, register the plugin that asks the main process for tests to run.
+
+    Do nothing unless straybit itself distributes the tests.
+    """
     if CHANNEL in getattr(config, "workerinput", {}):
         from straybit.pytest_plugin.side_by_side.worker import Worker  # noqa: PLC0415 - as above
 
@@ -47,9 +50,9 @@ def register_worker(config: pytest.Config) -> None:
 
 
 def _may_distribute(config: pytest.Config) -> bool:
-    """Return whether pytest's options let straybit distribute the tests over workers.
+    """Return whether pytest's options let straybit distribute the tests over xdist's workers.
 
-    A user who names another way to distribute tests gets that.
+    They don't if the user has chosen another scheduler, as with `--dist loadfile`.
     """
     option = config.option
     if hasattr(config, "workerinput") or not hasattr(option, "numprocesses"):

@@ -145,9 +145,9 @@ class Worker:
     def pytest_runtest_teardown(
         self, item: pytest.Item, nextitem: object
     ) -> Generator[None, object, object]:
-        """After a test, tear down the fixtures that this worker's next test does not share.
+        """After a test, tear down the fixtures that this xdist worker's next test does not use.
 
-        That need not be the test which pytest takes for the next one.
+        pytest cannot do that itself, since straybit may assign another test than pytest expects.
         """
         try:
             return (yield)
