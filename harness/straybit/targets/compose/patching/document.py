@@ -69,7 +69,7 @@ class Document:
     def _descend(self, path: Path) -> list[tuple[Node, Node]]:
         """Return the YAML entries along a path of keys, starting with the root.
 
-        Stop at the first one that is not written in its own place, as behind an alias.
+        Stop early at a key that is not written out there, such as one that comes from an alias.
         """
         entries = [(self._root, self._root)]
         for name in path:
@@ -151,7 +151,8 @@ class Document:
     def _choose(self, texts: Iterable[str], path: Path, change: Callable[[Any], Any]) -> Document:
         """Return the first of several edited YAML texts that makes exactly the intended change.
 
-        Once parsed, it must differ from the document only by `change` at `path`.
+        Once parsed, it must equal the old document, except that the function `change` was applied
+        to the value at `path`.
         """
         wanted = _changed(self._root.meaning, path, change)
         reason = _UNUSUAL
@@ -192,9 +193,10 @@ class Document:
         return self._splice(last.end, last.end, comma + spelled)
 
     def _add_to_block(self, holder: Node, lines: Iterable[str]) -> Iterator[str]:
-        """Yield candidate YAML texts with more lines in a block mapping or a block list.
+        """Yield variants of a YAML text, each with new lines at another position in one block.
 
-        Those that have the lines at its end come first.
+        The block is a mapping or a list. The caller takes the first variant that works, so those
+        that append the lines come before the one that prepends them.
         """
         lines = list(lines)
         column = self._column(self._content_start(holder))

@@ -12,7 +12,7 @@ from straybit.targets.compose.patching.tree import PatchError
 
 @dataclass(frozen=True)
 class Stack:
-    """Several compose files, of which later ones override earlier ones, as `documents` by name."""
+    """The parsed compose files of an application, by name. Later ones override earlier ones."""
 
     documents: Mapping[str, Document]
 
@@ -32,8 +32,8 @@ class Stack:
     def find_home(self, service: str, key: str, *, may_extend: bool = False) -> str:
         """Return the first compose file that defines a service, as the place to add a setting.
 
-        Raises PatchError if that change is not safe to write.
-        With `may_extend`, it does not matter what the service inherits.
+        Raises PatchError if the setting cannot safely be added, as when another service extends
+        this one. With `may_extend`, this service may itself inherit settings through `extends`.
         """
         path = ("services", service)
         if not any(self.get((*path, source)) for source in ("image", "build", "extends")):

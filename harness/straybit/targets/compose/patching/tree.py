@@ -91,9 +91,9 @@ class _Builder:
         self._anchors: dict[str, Any] = {}
 
     def build(self, event: Any, *, after: int) -> Node:  # noqa: ANN401 - the library has no types
-        """Build the node of the YAML value that begins with the given event of the parser.
+        """Build the syntax tree of the YAML value that begins with the given event of the parser.
 
-        The node before it ends at the index `after`.
+        `after` is the index in the text at which the preceding value ends.
         """
         start, end = event.start_mark.index, event.end_mark.index
         if isinstance(event, events.AliasEvent):

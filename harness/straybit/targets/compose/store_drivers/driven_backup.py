@@ -15,9 +15,9 @@ _NO_WAY = "straybit has no way to make this store checkpoint or compact"
 
 
 class DrivenBackup:
-    """Makes stores checkpoint or compact through their drivers while their backup is tested.
+    """Keeps stores busy with checkpoints or compactions while the user's backup command runs.
 
-    If the stores `are_optional`, it is no error that none of them can do that.
+    If the stores `are_optional`, it is no error if no store's driver supports that.
     """
 
     def __init__(self, stores: Sequence[DrivenStore], *, are_optional: bool) -> None:
@@ -40,7 +40,8 @@ class DrivenBackup:
     def during_drill(self) -> Iterator[None]:
         """Set the stores up for the test of a backup, during a `with` block.
 
-        The workload then writes to two tables, and the user's data is always compared.
+        The workload then writes to two tables instead of one, and the user's own data is checked
+        for changes even if the description turns that off.
         """
         with ExitStack() as stack:
             for store in self._stores:
@@ -48,7 +49,7 @@ class DrivenBackup:
             yield
 
     def prepare(self) -> str:
-        """Prepare the stores for a backup's test, so that they act like large, slow ones.
+        """Prepare the stores so that backing them up takes a while, as it would with much data.
 
         Return why that failed, or an empty string.
         """

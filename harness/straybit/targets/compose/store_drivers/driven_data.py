@@ -40,9 +40,9 @@ from straybit.targets.compose.store_drivers.starts import find_started
 
 
 class DrivenData:
-    """Lists, reads and watches the user's own data in a store that has a driver.
+    """Lists and reads the user's own data in a store, and finds out whether trials change it.
 
-    `survey`, `adapt` and `watch` serve as the members of a `Store`.
+    It uses the store's driver. `survey`, `adapt` and `watch` serve as the members of a `Store`.
     """
 
     def __init__(
@@ -68,11 +68,11 @@ class DrivenData:
         self._memory = StoreMemory()
         self._announced: set[str] = set()
         self.gaps: list[str] | None = None
-        """After the first survey, a sentence for the data of the original that is not tested."""
+        """A sentence for each untested part of the original's data; None until it is listed."""
         self.is_required = False
-        """Whether a restore needs the watch, whatever the description says."""
+        """Whether the user's data must be checked for changes, as in the test of a restore."""
         self.new_witness: Callable[[], Witness] | None = None
-        """Makes a witness for each trial, if the application's requests are read."""
+        """Creates each trial's observer of the application's requests to the store; or None."""
 
     @property
     def has_tables(self) -> bool:
@@ -81,15 +81,15 @@ class DrivenData:
 
     @property
     def has_values(self) -> bool:
-        """Whether the store's tables are compared before and after the application's update."""
+        """Whether the store's tables are compared before and after the application is upgraded."""
         settings = self._run.nodes[0].settings
         is_wanted = settings.check_own_data and not settings.cache
         return is_wanted and issubclass(driver_for(settings.kind), ValueReader)
 
     def add_values(self, inventory: Inventory, store: str) -> None:
-        """Read all tables of a store, to look for their values after the application's update.
+        """Read all tables of a store before the application is upgraded, to find lost values later.
 
-        They are added to `inventory`, under the name `store`.
+        The values are added to `inventory`, under the name `store`.
         """
         nodes = [node.name for node in self._run.nodes]
         add_store(inventory, store, nodes, self._connect, now_unix=self._services.clock.unix_now())
@@ -133,7 +133,7 @@ class DrivenData:
         return self._ask_original()
 
     def with_original(self, survey: StoreSurvey) -> StoreSurvey:
-        """Extend the list of a copied store's tables and queues by those only its original has.
+        """Add to the list of a copied store's tables and queues those that only the original has.
 
         The original keeps them only in memory, so they were not copied.
         """
@@ -173,10 +173,11 @@ class DrivenData:
         return survey
 
     def adapt(self, stopped: Collection[str]) -> None:
-        """Choose how durably straybit stores its test data, to match the user's own data.
+        """Make straybit's test data in a store as durable as the user's least durable data there.
 
-        This resolves the settings that are `auto`, for a trial that stops the given nodes.
-        A test keeps its topic if it can, since it may have asked for that topic's leader.
+        This chooses values for the store's settings that are `auto`, for a trial that stops the
+        given nodes. In a message broker, straybit keeps its current topic if possible, since the
+        test may have looked up that topic's leader.
         """
         run = self._run
         stops_all = all(node.name in stopped for node in run.nodes)
@@ -201,9 +202,9 @@ class DrivenData:
                 )
 
     def watch(self, away: Collection[str]) -> OwnDataWatch | None:
-        """Return an object that checks the user's data in this store for changes in a trial.
+        """Return an object that finds out whether a trial changes the user's own data in a store.
 
-        Return None if the description does not ask for that.
+        Return None if the description does not ask for that comparison.
         """
         settings = self._run.nodes[0].settings
         driver = driver_for(settings.kind)
@@ -272,7 +273,10 @@ class DrivenData:
         return self._find_test_writer()
 
     def _find_test_writer(self) -> str:
-        """Return "a client of the test" if the test's own code has connected to a store, or ""."""
+        """Name the test itself as a possible writer of a store, if its code has connected to it.
+
+        The result is the phrase "a client of the test" for a message, or else "".
+        """
         own = (container_of(node.name) for node in self._run.nodes)
         has_client = any(map(self._services.routes.has_had_client, own))
         return "a client of the test" if has_client else ""

@@ -33,9 +33,9 @@ class _Postponement(NamedTuple):
 
 
 class DrivenLog(ReplicationLog):
-    """The replication log of a store with a driver.
+    """Access to a store's replication log, to make a node trim it while a replica is away.
 
-    The cluster `is_temporary` if straybit removes it after the run.
+    `is_temporary` means that straybit removes the store's containers after the run.
     """
 
     def __init__(
@@ -51,7 +51,7 @@ class DrivenLog(ReplicationLog):
         self._services = services
         self._is_temporary = is_temporary
         self._postponements: dict[tuple[str, int], _Postponement] = {}
-        """The latest postponement, by node and by the position that is to be dropped."""
+        """The latest message on postponed trimming, by node and by the position to be trimmed."""
 
     @contextmanager
     def _driver(self, node: str) -> Iterator[LogDriver]:
@@ -95,8 +95,8 @@ class DrivenLog(ReplicationLog):
     def _window_size(self, node: str) -> int:
         """Return how much of its replication log a node keeps for replicas that fall behind.
 
-        That is what it logged at its start, or else the default.
-        Too small a default leads to no verdict.
+        That is the size that the node logged at its start, or else the store's default. If that
+        default is below the real size, the test ends without a verdict.
         """
         lines = self._search(node, self._facts.window) if self._facts.window else []
         return int(lines[-1][1]["size"]) if lines else self._facts.default_window
@@ -126,8 +126,8 @@ class DrivenLog(ReplicationLog):
     def has_dropped(self, node: str, position: int) -> bool:
         """Return whether a node has trimmed its replication log past the given position.
 
-        Only the last matching line of its output counts.
-        Those from before a restored disk may name later positions.
+        If this is read from the node's log messages, only the last one about trimming counts. Older
+        ones may name later positions, if the node's disk was restored since.
         """
         with self._driver(node) as driver:
             if (end := driver.window_end()) is not None:
@@ -139,9 +139,10 @@ class DrivenLog(ReplicationLog):
         return bool(lines) and int(lines[-1][1]["position"] or 0) > position
 
     def _find_postponement(self, node: str, position: int, driver: LogDriver) -> _Postponement:
-        """Return a node's latest announcement that it has put off trimming its replication log.
+        """Return a node's latest log message that it has put off trimming its replication log.
 
-        It has trimmed the log again once the window has passed the result's `log_end`.
+        The result also has the position at which the replication log ended when that message was
+        first seen. Once the node no longer keeps that position, it has resumed trimming.
         """
         latest = self._postponements.get((node, position), _Postponement())
         lines = self._search(node, self._facts.postponed) if self._facts.postponed else []
@@ -167,7 +168,7 @@ class DrivenLog(ReplicationLog):
         return lines[-1] if lines and lines[-1].at >= since else None
 
     def _search(self, node: str, pattern: str) -> list[tuple[float, re.Match[str]]]:
-        """Return a pattern's matches in the last lines of a node's output, with their times."""
+        """Search a node's recent log lines for a regular expression; return each match and time."""
         try:
             output = self._services.log(container_of(node))
         except BackendError as error:

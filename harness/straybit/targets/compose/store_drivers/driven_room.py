@@ -30,8 +30,8 @@ AskAll = Callable[[Callable[[_Driver], object]], Mapping[str, OSError]]
 class StoreInspector:
     """Asks a store's nodes how much straybit may write, and whether writing is safe at all.
 
-    It does so on behalf of a `Room`. `memory_limits` returns the limits of a node's container.
-    `say` gets a sentence for each question that the servers do not answer.
+    `Room` uses the answers to limit the workload. `memory_limits` returns the limits of a node's
+    container. `say` prints a notice for each question that the nodes do not answer.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class StoreInspector:
         """The error for each question that the nodes have not answered in full."""
         self._objections: dict[str, str] = {}
         self._has_seen_all = False
-        """Whether all nodes have answered once. From then on, a silent one keeps its answer."""
+        """Whether all nodes have answered once. After that, a silent node's last answer is used."""
         self._has_waited = False
 
     def await_answers(self) -> None:
@@ -109,9 +109,9 @@ class StoreInspector:
         return limits
 
     def _collect(self, driver: _Driver, find: Callable[[], Iterable[T]], question: str) -> list[T]:
-        """Return the items that a query of a store's node yields before the node denies access.
+        """Return the results of a query to a store's node, up to the point where it denies access.
 
-        The error is kept, to tell the user which question went unanswered.
+        The error is kept, to tell the user later what straybit could not find out.
         """
         found: list[T] = []
         try:

@@ -111,9 +111,10 @@ class DrivenStore:
         self.use(containers, settings)
 
     def use(self, containers: Sequence[str], settings: StoreSettings) -> None:
-        """Use the given containers as the store's nodes from now on.
+        """Set the containers that are a store's nodes, as after nodes were added or removed.
 
-        The logins of earlier nodes are kept, since only one that has left may have the password.
+        Credentials are still looked up in the environment of former nodes, since a removed
+        container may have been the only one with the password.
         """
         self.containers = containers
         self.settings = settings.for_nodes(len(self.containers))
@@ -147,7 +148,7 @@ class DrivenStore:
         return self._run.nodes
 
     def node_behind(self, proxy: str, port: int) -> StoreNode[Any]:
-        """Return a node object for connecting to a store through a port of the user's own proxy."""
+        """Return the connection details for reaching a store through a balancer or a pooler."""
         address = partial(self._services.routes.current, proxy, port)
         return replace(self.nodes[0], name=proxy, address=address, is_proxy=True, incarnation=int)
 
@@ -158,10 +159,10 @@ class DrivenStore:
             raise OSError(str(error)) from None
 
     def _settings_in(self, container: str) -> StoreSettings:
-        """Return a store's connection settings, with environment variables resolved for one node.
+        """Return the settings for connecting to a store's node, with `$VARIABLE`s expanded.
 
-        The other nodes' variables are searched, too.
-        A replica has its primary's users, but often not its variables.
+        A variable is looked up in that node's environment, and then in the other nodes'. A standby
+        has its primary's users, but often not the variables with their passwords.
         """
         sources = [self._sources[container], *self._sources.values()]
         values = {}
@@ -252,7 +253,7 @@ class DrivenStore:
         return len(self._nodes) == 1 or bool(self.errors_of(lambda one: one.require_leader()))
 
     def count_candidates(self) -> int:
-        """Return how many nodes may become the leader."""
+        """Return how many of a store's nodes are eligible to become its leader."""
         if not issubclass(self._driver, CandidacyQuery):
             return len(self._nodes)
         barred = self.errors_of(lambda driver: CandidacyQuery.of(driver).require_candidacy())
@@ -371,7 +372,8 @@ class DrivenStore:
     def backed_up(self) -> Iterator[None]:
         """Set the store up for the test of a backup, during a `with` block.
 
-        The workload then writes to two tables, and the user's data is always compared.
+        The workload then writes to two tables instead of one, and the user's own data is checked
+        for changes even if the description turns that off.
         """
         before = self._run.has_two_tables
         self._run.has_two_tables = self.data.is_required = True

@@ -18,9 +18,9 @@ _INCLUDE = re.compile(r"(?m)^[^#\n]*\binclude\b")
 
 
 def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) -> StoreSurvey:
-    """Add what a store's containers show to the settings and versions that its nodes reported.
+    """Complete the settings and versions that a store's nodes report, from their containers.
 
-    Add settings from configuration files, and the image where a node reports no version.
+    Settings are added from configuration files. The image's name stands in for a missing version.
     """
     nodes = {}
     for name, node in survey.nodes.items():
@@ -33,9 +33,10 @@ def complete(survey: StoreSurvey, facts: KnownStore, services: ComposeServices) 
 
 
 def with_files(node: NodeSurvey, facts: KnownStore, files: list[str]) -> NodeSurvey:
-    """Add the settings in a node's configuration files to what it has reported about itself.
+    """Add the settings in a node's configuration files to those that its server has reported.
 
-    A default only counts if every file was read, and includes no other.
+    A missing setting is taken to have its default value only if every file could be read, and none
+    includes another file.
     """
     text = "\n".join(files)
     is_whole = all(files) and not _INCLUDE.search(text)

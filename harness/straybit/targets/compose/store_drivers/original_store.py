@@ -115,8 +115,8 @@ def _reaching(
 def _open_route(services: ComposeServices) -> Iterator[_Route]:
     """Yield a function that maps a port of an original container to an address that reaches it.
 
-    The original's containers are reached from the engine's host.
-    No container joins their namespaces.
+    Connections come from the Docker engine's host, directly or through a tunnel. The original is
+    left untouched: no container joins its network namespaces.
     """
     engine = services.application.engine
     if has_bridge_here(engine):

@@ -38,9 +38,10 @@ _ROLE = _Question(lambda driver: driver.require_leader(), FollowerError, "takes 
 
 
 def describe_regression(store: DrivenStore, services: ComposeServices) -> str:
-    """Describe a login or a role that works in the original store, but not in its copy.
+    """Describe how a store's copy rejects a login or writes, although the original accepts them.
 
-    The original would lose it at its next start. Return "" if there is none.
+    Such a setting was only made at run time, so the original would lose it at its next start.
+    Return "" if there is no such difference.
     """
     # A cluster may lack a leader for many other reasons.
     for ask, refusal, predicate in [_LOGIN, _ROLE] if len(store.nodes) == 1 else [_LOGIN]:

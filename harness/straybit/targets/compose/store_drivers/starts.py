@@ -7,14 +7,14 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 
 def is_store(services: ComposeServices, name: str) -> bool:
-    """Return whether a container runs a store: one with a driver, or one that straybit knows."""
+    """Return whether a container runs a store, going by the description or by what it runs."""
     return service_of(name) in services.description.driven or bool(services.known_store(name))
 
 
 def find_started(services: ComposeServices, since_unix: float) -> tuple[str, ...]:
     """Return the services, other than stores, that have started since a given Unix time.
 
-    One-off services count, too. Raises EngineError.
+    Jobs that run once and exit count, too. Raises EngineError.
     """
     application = services.application
     started = set()

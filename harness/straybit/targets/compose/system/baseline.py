@@ -44,7 +44,10 @@ class BaselineRuns:
         self._data = data
 
     def record(self) -> str:
-        """Do the baseline runs; describe any damage that earlier tests left in the data, or ""."""
+        """Do the baseline runs, and return a message if earlier tests have left damaged data.
+
+        Return an empty string if they have not.
+        """
         self._services.require_logs(self._services.description.notices, "`notices` in x-straybit")
         began = time.monotonic()
         try:

@@ -31,7 +31,7 @@ NEEDS_RESET = (
 
 
 class ComposeData:
-    """Finds the stores of a compose application, and tries the workload on each without a fault.
+    """Finds the stores of a compose application, and checks that the workload can use each.
 
     `run_traffic` runs the user's traffic, and returns whether it passed. `is_as_learned` returns
     whether the application's state is as in the baseline runs. Methods raise TargetError and
@@ -58,7 +58,7 @@ class ComposeData:
         return self._is_erased_by_reset and self._host.test.has_data
 
     def learn(self) -> None:
-        """Find the stores that the description gives access to, and try the workload on each."""
+        """Find the stores that the description names, and check that the workload runs on each."""
         self._host.count_s3_servers()
         for store in find_object_store(self._host.s3_endpoints, LIVE):
             if self._can_keep_data(store):
@@ -86,7 +86,7 @@ class ComposeData:
             announce(store.path.early_loss)
 
     def _has_workers(self, clients: Store) -> bool:
-        """Return whether the service behind the user's `write` stores data asynchronously.
+        """Return whether the service behind the user's `write` command stores data asynchronously.
 
         That is so if its background workers need time before the data can be read from a store.
         """
@@ -100,7 +100,7 @@ class ComposeData:
         return False
 
     def learn_application(self) -> None:
-        """Set up the workloads that write through the application, once all its services work."""
+        """Set up the clients that write and read through the application, once all of it works."""
         for store in self._deferred:
             self._add_application(store)
         services = self._host.services
@@ -134,19 +134,19 @@ class ComposeData:
             store.adapt(())
 
     def _unused_name(self, name: str) -> str:
-        """Return a name for the store that the user's `write` and `read` commands reach.
+        """Return a unique store name for the data behind the user's `write` and `read` commands.
 
-        No other store may have it: the records of a workload tell stores apart by their names, and
-        the user may have called a group S3.
+        The workload tells stores apart by name, and the preferred name may be taken: the user may
+        have called a group of nodes "S3", for example.
         """
         is_taken = any(store.name == name for store in self.stores)
         return f"the commands of {name}" if is_taken else name
 
     def admit(self, store: Store) -> None:
-        """Raise TargetError if the workload's writes to a store clash with the user's commands.
+        """Raise TargetError if the workload and the user's commands would disturb each other.
 
-        That is so if they change what `state` prints, or if a `reset` that the traffic needs erases
-        them.
+        They do if the workload's writes to a store change the output of the user's `state` command,
+        or if the user's `traffic` needs a `reset` command that erases those writes.
         """
         if not self._is_as_learned():
             raise TargetError(
@@ -157,9 +157,9 @@ class ComposeData:
             raise TargetError(NEEDS_RESET)
 
     def _can_keep_data(self, store: Store) -> bool:
-        """Return whether the workload's data in a store is safe from `reset` for a whole test.
+        """Return whether the workload's data in a store is safe from the user's `reset` command.
 
-        It is if the user's `reset` commands spare that store, or the traffic works without them.
+        It is if that command does not erase it, or if the user's `traffic` works without a reset.
         """
         if not self._host.services.description.reset:
             return True

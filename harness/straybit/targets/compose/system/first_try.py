@@ -47,10 +47,10 @@ def check_text(model: Model, description: Description, *, skips_blanks: bool) ->
 
 
 def try_description(host: ComposeHost, *, skips_blanks: bool) -> None:
-    """Try a description on the running containers, and raise TargetError with all its mistakes.
+    """Check a description against the running containers; raise TargetError with all its mistakes.
 
-    This finds only those that show before the nodes are healthy, such as a missing program or a
-    wrong login.
+    This finds only the mistakes that show before the nodes are healthy, such as a missing program
+    or a wrong login.
     """
     missing = await_no_problems(
         partial(_find_missing_programs, host.services), LIVE, INSTALL_TIMEOUT_S, every_s=1.0
@@ -84,9 +84,10 @@ def _await_login(store: DrivenStore, timeout_s: float) -> str:
 
 
 def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
-    """Return an error line for each S3 endpoint whose credentials are still the draft's blanks.
+    """Return an error message for each S3 endpoint whose credentials are still placeholders.
 
-    A test server may really have these credentials, so they only count if it refuses them.
+    A test server may really use those words as its credentials, so an endpoint is only reported if
+    a request with them fails.
     """
     endpoints = host.s3_endpoints
     words = " and ".join(blanks.BLANK_KEYS)
@@ -100,8 +101,8 @@ def _find_blank_keys(host: ComposeHost) -> dict[str, str]:
 def _leave_out(host: ComposeHost, endpoints: Mapping[str, str]) -> bool:
     """Exclude S3 endpoints without credentials from the tests; return whether that was possible.
 
-    Their servers are excluded, too. Nothing changes if the description would have nothing else to
-    test.
+    The storage servers behind them are excluded, too. Nothing is excluded if that would leave
+    nothing to test.
     """
     description = host.services.description
     untested: dict[str, str] = {}

@@ -55,11 +55,11 @@ LISTEN_S = 3.0
 
 
 class ComposeHost(TargetHost):
-    """Gives trials access to a compose application: its links, its exits, and faults of its nodes.
+    """Gives trials access to a compose application: its links, container exits and node faults.
 
     It implements `Backend` and `Machines`. A fault on a service hits all its containers. `stores`
-    and `s3_endpoints` come from the description, and the caller closes them. For `untested`, see
-    `TargetHost`.
+    and `s3_endpoints` are the clients that the description asks for, and whoever creates this
+    object closes them. For `untested`, see `TargetHost`.
     """
 
     name = "docker"
@@ -118,7 +118,7 @@ class ComposeHost(TargetHost):
 
     @property
     def node_names(self) -> NodeNames:
-        """The names at which a fault can aim: all nodes, their groups, and the test itself."""
+        """The valid targets of a fault: all nodes, their groups, and the test as a client."""
         return NodeNames(
             [*map(self.node_of, self.services.names), TEST], self.services.description.groups
         )
@@ -157,7 +157,7 @@ class ComposeHost(TargetHost):
             self.upload_links.add(link_name(service_of(caller), callee))
 
     def learn_visited_links(self) -> None:
-        """Find the links to stores that a recorded visit uses, by replaying it."""
+        """Replay recorded visits' logins and pages, to learn which services use which stores."""
 
         def visit() -> None:
             for client in self.visits.values():
@@ -168,11 +168,11 @@ class ComposeHost(TargetHost):
             self.visited_links = find_reached_links(visit, self.proxy)
 
     def count_s3_servers(self) -> None:
-        """Count the servers behind each S3 endpoint, going by the links that were used so far."""
+        """Count the storage servers behind each S3 endpoint, from the connections seen so far."""
         self.s3_endpoints.count_servers(self.calls(), map(service_of, self.services.names))
 
     def try_uploads(self) -> list[Problem]:
-        """Try an upload through the known servers behind each S3 endpoint; return the failures."""
+        """Upload a test object to each server behind the S3 endpoints; return the failures."""
         return self.s3_endpoints.probe_every_server(self.s3_endpoints.automatic)
 
     def calls(self) -> list[tuple[str, str]]:
@@ -185,7 +185,7 @@ class ComposeHost(TargetHost):
         return tuple(map(self.node_of, names))
 
     def holders(self) -> list[str]:
-        """Return the containers that may keep the workload's data."""
+        """Return the containers of all stores, in which the workload's writes may be kept."""
         services, description = self.services, self.services.description
         described = {*description.driven, *description.read, *description.get}
         names = services.names
@@ -223,7 +223,7 @@ class ComposeHost(TargetHost):
         return unsaved
 
     def save_points(self) -> dict[str, str]:
-        """Return the mount point in which each store node says it will save its data on a stop."""
+        """Return, by container, the mount point to which a store saves its data on shutdown."""
         return {name: point for one in self.driven for name, point in one.save_points().items()}
 
     def used_links(self) -> Mapping[str, str]:
@@ -243,17 +243,18 @@ class ComposeHost(TargetHost):
         direction: Direction = Direction.UP,
         attributes: Mapping[str, Any] | None = None,
     ) -> str:
-        """Describe the traffic on a link that a type of proxy fault cannot affect, or return "".
+        """Describe any traffic on a link that a given type of network fault would not affect.
 
-        With `attributes`, it also considers a fault that is aimed at only one of TCP and UDP.
+        Return "" if there is none. The fault's `attributes` may limit it to either TCP or UDP, so
+        that it misses the other.
         """
         return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
-        """Return the server that a service or a node belongs to; a trial counts damage per server.
+        """Return the name under which a service or a node is counted among the damaged servers.
 
-        If the nodes talk by themselves, as in a replicated database, each container is a server.
-        Otherwise, all containers of a service count as one.
+        In a replicated system, such as a database with several nodes, that is the container's name.
+        Otherwise it is the service's name, so that all its containers count as one server.
         """
         container = container_of(without_port(service))
         return container if self.services.description.describes_cluster else service_of(container)
@@ -343,9 +344,10 @@ class ComposeHost(TargetHost):
         return cut_packets(self.require_attachment().sidecars, pairs, rate=rate)
 
     def require_attachment(self) -> Attachment:
-        """Return straybit's attached proxies, which a fault needs in order to drop packets.
+        """Return the proxies that straybit has attached to the containers, for a fault's use.
 
-        Raises FlipIdError if attaching was not possible.
+        Only they can drop packets. Raises FlipIdError if straybit could not attach on this Docker
+        engine.
         """
         proxies = self.services.proxies
         if not isinstance(proxies, Attachment):

@@ -184,10 +184,11 @@ class ContainerDisks(NodeDisks):
 
     @override
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
-        """Describe a node's log line or exit after `since` that shows a full disk, or return "".
+        """Describe a log line or an exit which proves that a node ran out of disk space.
 
-        With `is_alone`, a line that matches one of the user's patterns in `checks` or `notices`
-        counts too, unless that pattern also matches without a fault.
+        Return "" if there is none after the time `since`. If the full disk `is_alone` in its trial,
+        a line also counts if it matches one of the description's patterns for errors (`checks` and
+        `notices`), unless that pattern also matches without a fault.
         """
         description = self._services.description
         for name in self._disks.users_of(self._volumes):

@@ -29,7 +29,11 @@ class NodeLogs:
         self._learned_at = self._services.clock.unix_now()
 
     def describe(self, check: str, node: str, *, since: float, event: str) -> str:
-        """Quote a node's log lines that are new after a fault, and suggest a pattern for them."""
+        """Quote the unusual lines that a node logged after a fault, for a failure's message.
+
+        Also suggest a pattern by which the description could recognise them as the detection of
+        damage.
+        """
         container = container_of(node)
         if container not in self._services.names:
             return ""
@@ -46,12 +50,18 @@ class NodeLogs:
         return "\n".join(self._services.application.quote_log(f"The log of {node} ends with:", id))
 
     def quote_since(self, dependent: str, since: float) -> str:
-        """Quote the logs of a service after the time `since`, and of the callers that it calls."""
+        """Quote the recent logs of a service, and of the services that it calls, except stores.
+
+        Only lines after the time `since` are quoted.
+        """
         names = self._callers.behind(container_of(dependent))
         return "\n".join(quote_logs(self._services, names, since))
 
     def split(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
-        """Return a node's usual log lines, and its lines after `since` with their times."""
+        """Return the lines that a node logs without a fault, and those it has logged since a time.
+
+        The first list comes from its start and the baseline runs. The second has each line's time.
+        """
         container = container_of(node)
         log = self._services.log(container) if container in self._services.names else []
         before = []

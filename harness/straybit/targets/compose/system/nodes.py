@@ -29,8 +29,8 @@ SAMPLE_INTERVAL_S = 0.25
 def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> ComposeSystem:
     """Return the object through which trials test a compose application.
 
-    Its class depends on whether the nodes talk by themselves, as in a replicated database, or only
-    when the user's traffic runs.
+    Its class depends on when the nodes exchange messages: all the time, as in a replicated
+    database, or only while the user's `traffic` command runs.
     """
     if host.services.description.describes_cluster or send is None:
         return ComposeNodes(host, send, setup)
@@ -38,9 +38,9 @@ def compose_system(host: ComposeHost, send: Send | None, setup: SystemSetup) -> 
 
 
 class ComposeNodes(ComposeSystem):
-    """An application under test whose nodes talk without any traffic, like a replicated database.
+    """An application whose nodes exchange messages all the time, like a replicated database.
 
-    Trials wait longer for its messages, and for damage to show.
+    Trials wait longer than usual for a message to flip, and for damage to show.
     """
 
     sent_within_s = OWN_PACE_S
@@ -65,9 +65,10 @@ class ComposeNodes(ComposeSystem):
     @override
     @contextmanager
     def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
-        """Read the nodes' state in the background during the block; pass each sample to `keep`.
+        """Run the user's `state` commands repeatedly in a thread, during a `with` block.
 
-        The nodes may overwrite a wrong value at any time.
+        Each result is passed to `keep`. One reading at the end would not do, since the nodes may
+        overwrite a wrong value at any time.
         """
         has_ended = threading.Event()
 

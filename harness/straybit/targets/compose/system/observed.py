@@ -33,9 +33,9 @@ from straybit_faults.receipt import Receipt
 
 
 class ObservedApplication(InstrumentedSystem):
-    """What a trial can read from a compose application without running its traffic.
+    """Reads a compose application's logs and data for a trial, and diagnoses the causes of harm.
 
-    That is its logs, its data, the gaps and the likely causes of harm. See `ComposeSystem`.
+    It also lists the gaps. Its subclass `ComposeSystem` adds running the user's `traffic` command.
     """
 
     backend: ComposeHost
@@ -104,9 +104,10 @@ class ObservedApplication(InstrumentedSystem):
 
     @override
     def find_defects(self) -> Sequence[Defect]:
-        """Return the application's defects that no trial reports, such as not starting on its data.
+        """Return the defects found outside any trial's result, such as a copy's failure to start.
 
-        A user who accepts an empty copy does not test the data, and gets no such defect.
+        A service that cannot start on the copied data is not reported if the user has accepted
+        testing without that data.
         """
         copy = self._services.copy
         failures = copy.data_failures if copy and ALL_DATA not in self.accepted_gaps else {}
@@ -121,9 +122,9 @@ class ObservedApplication(InstrumentedSystem):
 
     @override
     def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
-        """Return the containers that could have detected a fault, but whose log is not kept.
+        """Return the containers that might have logged the detection of a fault, but keep no log.
 
-        Any service that talks to others may verify a checksum.
+        Any service that talks to another service counts, since it may verify a checksum.
         """
         missing = self._services.without_log()
         if not missing:

@@ -9,9 +9,9 @@ from straybit.chaos.trial.workloads import Workloads
 
 @dataclass(frozen=True, kw_only=True)
 class PresentTest:
-    """What straybit's model of an application must know about the pytest test that runs now.
+    """Facts about the running pytest test, such as whether it has clients that write data.
 
-    The defaults apply before the first test.
+    The default values stand for the time before the first test.
     """
 
     workloads: Workloads | None = None

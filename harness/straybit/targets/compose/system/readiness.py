@@ -22,10 +22,10 @@ START_POLL_S = 0.3
 
 
 class Readiness:
-    """Waits until the nodes of an application work, and returns what is still wrong.
+    """Waits until the nodes of an application work, and returns the problems that remain.
 
-    `within_s` can shorten the time that a start may take. `try_uploads` returns the failures of
-    trial uploads to S3. Methods raise BackendError.
+    A method's `within_s` can shorten the wait. `try_uploads` uploads a test object to each S3
+    endpoint, and returns the failures. Methods raise BackendError.
     """
 
     def __init__(

@@ -33,12 +33,12 @@ class Renewal:
         self._is_cluster = is_cluster
 
     def run(self, replacement_s: float, *, has_waited: bool) -> bool:
-        """Repair an application after a test, and return whether it is as in the baseline again.
+        """Repair an application after a test; return whether it is as in the baseline runs again.
 
-        `replacement_s` is how long it would take to start a new application instead, and limits
-        each wait. If it is infinite, a second attempt also restarts the services that call others.
-        Otherwise, after a trial that `has_waited` in vain for a recovery, this only waits again if
-        it starts a container. Raises BackendError and ProxyError.
+        `replacement_s` is how long it would take to start a new copy instead, and limits each wait.
+        If it is infinite, a second attempt also restarts the services that call other services. If
+        it is finite and a trial `has_waited` in vain for a recovery, this waits only if it has to
+        start a container. Raises BackendError and ProxyError.
         """
         self._host.links.reset()
         within_s = replacement_s
@@ -56,10 +56,10 @@ class Renewal:
         return False
 
     def _reset(self, within_s: float) -> bool | None:
-        """Run the user's `reset` and traffic commands; return whether the data is normal again.
+        """Run the user's `reset` and `traffic` commands; return whether the data is normal again.
 
-        Normal is what the baseline runs showed. Return None if a restart of the services could
-        help.
+        The data is normal if it is as in the baseline runs. Return None instead of False if
+        restarting the services could still repair it.
         """
         if self._is_cluster and self._readiness.await_health(within_s):
             return None

@@ -22,9 +22,9 @@ from straybit.targets.compose.system.system import ComposeSystem
 
 
 class ReplacementCheck:
-    """Checks that the containers which a test has replaced outside its trials work.
+    """Checks that containers still work after a test has recreated them outside any trial.
 
-    Each is checked once, unless a trial or a timed repair has already judged it.
+    Each is checked once, unless a trial or a timed repair step has already checked it.
     """
 
     def __init__(self, system: ComposeSystem) -> None:

@@ -1,4 +1,4 @@
-"""A running compose application as the system of trials.
+"""A running compose application, as trials exercise and observe it.
 
 The application has recovered when it is healthy and the traffic passes again.
 
@@ -45,12 +45,12 @@ CALL_TIMEOUT_S = 300.0
 
 @dataclass(frozen=True, kw_only=True)
 class SystemSetup:
-    """How a compose application was started for a test run, such as in place or as a copy."""
+    """Facts on how a compose application was started for tests, such as whether it is a copy."""
 
     has_own_function: bool = False
     """Whether the traffic is a function of the test, which can report the name of any check."""
     found_as: str = ""
-    """The target with which a command can replay a trial, if there is one."""
+    """The name by which `straybit replay` can find this application, if there is one."""
     disks: CopyDisks | None = None
     """The disks of the copy, or None if the tests run on the user's own containers."""
     guard: AccessGuard | None = None
@@ -148,14 +148,18 @@ class ComposeSystem(ObservedApplication):
         self.tainted_baseline = self._baseline.record()
 
     def note_disturbance(self) -> None:
-        """Record that a fault has begun or ended; to recover, the traffic must then pass again."""
+        """Record that a fault has begun or ended, so the user's `traffic` command must pass again.
+
+        Until it does, the application does not count as recovered.
+        """
         self._runs.note_disturbance()
         self._announce_if_blind()
 
     def _announce_if_blind(self) -> None:
         """Warn once if neither the description nor the test gives straybit a way to see damage.
 
-        This waits for a test, since its fixtures may supply what x-straybit lacks.
+        The warning is not given before a test runs, since its fixtures may supply clients or
+        traffic.
         """
         description = self._services.description
         has_data = description.state or description.has_store or description.own_data
@@ -206,9 +210,9 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def add_flips(self, flips: Sequence[Flip]) -> None:
-        """Start recording the links that further flips will hit in a trial.
+        """Start recording the traffic on the links of bit flips that are added to a running trial.
 
-        The recording shows when a receiver gets the changed data.
+        The recording shows when a receiver gets the corrupted message.
         """
         self._watch_links(flips)
         self._services.restarts.close_gaps()
@@ -265,9 +269,9 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def drive(self, link: str) -> Iterable[Answer]:
-        """Run the user's traffic once, so that messages pass a link, and return its results.
+        """Run the user's `traffic` command once, so that a flip has messages to corrupt.
 
-        The same traffic is used for any `link`.
+        Return the command's results. It is the same command for any `link`.
         """
         if not self._has_had_flips:
             # Before its first trial, a campaign cuts connections, which may make a service exit.
@@ -279,7 +283,7 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def reread(self) -> Iterable[Answer]:
-        """Return the wrong replies that the user's traffic has received during the recovery."""
+        """Return the wrong replies that the user's `traffic` command got during the recovery."""
         return self._runs.wrong_answers
 
     @override
@@ -293,9 +297,9 @@ class ComposeSystem(ObservedApplication):
 
     @override
     def go_on(self) -> Iterator[Step]:
-        """Yield one step, after which a trial checks the application's data for damage once.
+        """Yield once, which makes a trial check the application's data for damage a single time.
 
-        No further check is needed, since the user's traffic only returns when its work is done.
+        One check is enough, since the user's `traffic` command only returns when its work is done.
         """
         yield None
 
@@ -311,7 +315,11 @@ class ComposeSystem(ObservedApplication):
         return f"{seen or 'none'}. To provoke the message, add `traffic` to x-straybit"
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver of a flipped message next used or closed that connection."""
+        """Return the time at which a flipped message's receiver next replied or disconnected.
+
+        That is taken as the sign that it has processed the message. Return None if it has done
+        neither.
+        """
         if receipt.in_datagram:
             return receipt.felt  # the proxy watches the receiver's socket
         self._events += self.backend.new_events()

@@ -15,7 +15,7 @@ class FailedCommand(Answer, frozen=True, kw_only=True):
 
 
 def has_failed(answer: Answer) -> bool:
-    """Return whether a request of the user's traffic got a wrong reply, an error, or no reply."""
+    """Return whether a request of the user's `traffic` got a wrong reply, an error, or no reply."""
     return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
 
 

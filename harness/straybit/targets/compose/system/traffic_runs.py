@@ -57,11 +57,11 @@ class _TrafficStatus:
 
 
 class TrafficRuns:
-    """Runs the user's traffic and reads the application's state, without hiding any damage.
+    """Runs the user's `traffic`, `reset` and `state` commands so that they erase no sign of damage.
 
-    `send` runs the traffic once, and is None if there is none. With `is_cluster`, the nodes also
-    talk by themselves. `forbids_reset` says whether the user's `reset` would erase the workload's
-    data.
+    `send` runs the traffic once, and is None if there is none. `is_cluster` means that the nodes
+    also exchange messages without any traffic. `forbids_reset` returns whether `reset` would erase
+    the workload's data.
     """
 
     def __init__(
@@ -92,13 +92,13 @@ class TrafficRuns:
 
     @property
     def wrong_answers(self) -> Sequence[Answer]:
-        """The last wrong replies that the user's traffic has received during a recovery."""
+        """The latest wrong replies that the user's `traffic` command got during a recovery."""
         return self._status.wrong_answers
 
     def forget(self) -> None:
-        """Forget the results of the user's traffic so far, once the application has been repaired.
+        """Clear the recorded results of the user's `traffic` command, after a repair between tests.
 
-        The traffic then counts as having passed, with no fault since.
+        The application then counts as working until the next fault.
         """
         self._status = _TrafficStatus()
 
@@ -107,9 +107,11 @@ class TrafficRuns:
         self._status.has_recovered = False
 
     def begin_trial(self) -> None:
-        """Start tracking the user's traffic anew for a trial, which needs a new run to pass.
+        """Reset what is known of the user's `traffic` command as a trial begins.
 
-        What is known of an earlier run, such as that its requests may still be in flight, is kept.
+        The command must then pass again before the application counts as recovered. Only two facts
+        are kept: whether requests may still be in flight, and whether it has passed since the last
+        `reset`.
         """
         self._status = _TrafficStatus(
             is_settled=self._status.is_settled,
@@ -118,7 +120,10 @@ class TrafficRuns:
         )
 
     def note_disturbance(self) -> None:
-        """Record that a fault has begun or ended; to recover, the traffic must then pass again."""
+        """Record that a fault has begun or ended, so the user's `traffic` command must pass again.
+
+        Until it does, the application does not count as recovered.
+        """
         self._status.is_settled = False
         self._status.is_exact = False
         self._status.was_disturbed = True
@@ -143,9 +148,10 @@ class TrafficRuns:
         return [] if self._status.has_recovered else self.try_again()
 
     def try_again(self) -> Sequence[Problem]:
-        """Run the user's traffic, and return its first failure, if any.
+        """Run the user's `traffic` command as a probe, and return its first failure, if any.
 
-        If the state shows damage that a run could overwrite, return that instead of running.
+        If the stored data shows damage that the traffic could overwrite, return that damage
+        instead, and run nothing.
         """
         if evidence := self.find_evidence():
             return evidence
@@ -160,7 +166,10 @@ class TrafficRuns:
         return failures
 
     def reset_and_run(self) -> list[Answer]:
-        """Run the user's `reset` commands unless they would hide damage, then the traffic once."""
+        """Run the user's `reset` and `traffic` commands once, and return the traffic's results.
+
+        The reset is skipped if it would hide damage, or erase the workload's data.
+        """
         status = self._status
         # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
         needs_reset = self.has_traffic or not status.was_disturbed
@@ -179,7 +188,10 @@ class TrafficRuns:
     # -- the state ---------------------------------------------------------------------------------
 
     def golden(self) -> State:
-        """Return the result of checking the `state` commands if no line differs from normal."""
+        """Return the value that means "no damage" for the output of the user's `state` commands.
+
+        It maps each service to its differences from the baseline runs, which are none.
+        """
         return {service: {} for service in self._services.baseline_states}
 
     def read_state(self) -> State:
@@ -198,23 +210,27 @@ class TrafficRuns:
         return self._state.latest if self._state.age_s < RECENT_STATE_S else self.read_state()
 
     def find_evidence(self) -> Sequence[Problem]:
-        """Return any damage that the `state` commands show, before more traffic can overwrite it.
+        """Return the damage that the user's `state` commands show, before traffic can overwrite it.
 
-        A `state` command may fail just because a value is wrong or lost, so that counts, too.
+        A failed `state` command counts as damage, too, since a wrong or lost value may be its
+        cause.
         """
         reading = compare_states(self.golden(), self._recent_state())
         return reading.failures if reading.wrong or self._status.is_complete else ()
 
     def lacks_lines(self) -> bool:
-        """Return whether the output of a `state` command lacks a usual line that may yet appear."""
+        """Return whether some data from the baseline runs is missing, but may still arrive.
+
+        This goes by the lines that the user's `state` commands print.
+        """
         return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
 
     def is_damaged(self) -> bool:
-        """Return whether the state of any service differs from its baseline."""
+        """Return whether the user's `state` commands show other data than in the baseline runs."""
         return any(self._recent_state().values())
 
     def is_as_learned(self) -> bool:
-        """Return whether the application's state is as in the baseline runs.
+        """Return whether the user's `state` commands show the same data as in the baseline runs.
 
         This first waits briefly for data that is still missing.
         """
@@ -223,9 +239,10 @@ class TrafficRuns:
         return not self.is_damaged()
 
     def sample(self, keep: Callable[[State], None], *, min_age_s: float) -> None:
-        """Read the application's state and pass it to `keep`, unless it was read very recently.
+        """Run the user's `state` commands, and pass the result to a callback, unless they just ran.
 
-        This waits for any reset of the data, and for the traffic that follows it.
+        If the user's `reset` command is running, this first waits for it and for the traffic that
+        follows.
         """
         with self._resetting:
             if self._state.age_s > min_age_s:

@@ -28,9 +28,11 @@ _PLACEHOLDER = "PATTERN"
 
 
 def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
-    """Yield advice on log patterns to add to `checks`, from lines that a trial's faults caused.
+    """Yield suggested log patterns by which straybit could tell that a node detected corruption.
 
-    It covers at most one receiver of flips, and one node with bit rot. Raises BackendError.
+    They are for the key `checks` of the description, and come from lines that were logged after a
+    trial's faults. At most one node that got a flipped message is covered, and one with bit rot.
+    Raises BackendError.
     """
     findings = TrialFindings(history)
     description = host.services.description
@@ -56,10 +58,11 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 
 
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
-    """Suggest a pattern for `checks` from the lines that a node logged after flipped messages.
+    """Suggest a log pattern by which a node reports a corrupted message, for the description.
 
-    Other faults cause new lines, too. So a line that names no damage only counts if the trial had
-    no other fault, as `is_calm` says.
+    It is taken from the lines that the node logged after a flip. Other faults cause new lines, too.
+    So a line that does not mention corruption only counts if the trial had no other fault
+    (`is_calm`).
     """
     before, after = host.logs.split(node, since=min(times))
     lines = []
@@ -71,9 +74,10 @@ def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: 
 
 
 def _for_file(host: ComposeHost, receipt: RotReceipt) -> list[str]:
-    """Suggest a pattern for `checks` from the lines that a node logged after bit rot.
+    """Suggest a log pattern by which a node reports a corrupt file, for the description.
 
-    A node that restarts complains about many things, so a line must name damage or the file.
+    It is taken from the lines that the node logged after bit rot. A restarting node logs many
+    unrelated errors, so a line must mention corruption or the file's name.
     """
     before, after = host.logs.split(receipt.node, since=receipt.at)
     file_name = re.compile(rf"\b{re.escape(PurePosixPath(receipt.path).name)}\b")
@@ -94,6 +98,6 @@ def _suggest(
 
 
 def _free_name(name: str, checks: Mapping[str, str]) -> str:
-    """Return a name for a suggested entry of `checks` that the user has not already used."""
+    """Return an unused name for a log pattern that straybit suggests adding to the description."""
     names = itertools.chain([name], (f"{name}-{number}" for number in itertools.count(2)))
     return next(free for free in names if checks.get(free, _PLACEHOLDER) == _PLACEHOLDER)

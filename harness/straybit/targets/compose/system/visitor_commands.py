@@ -1,4 +1,4 @@
-"""The visitor's `write` and `read`, and its visits. Each is a store of its own."""
+"""Wrap the visitor's `write` and `read` commands, and recorded visits, for the workload."""
 
 from __future__ import annotations
 
@@ -85,7 +85,10 @@ class CommandClient(ApplicationClient):
 def command_pairs(
     services: ComposeServices, description: Description
 ) -> dict[str, ApplicationClient]:
-    """Return a client for each pair of `write` and `read` commands of the visitor, by node name."""
+    """Return a client for each pair of the user's `write` and `read` commands in the visitor.
+
+    The result maps the pair's name in the description to its client.
+    """
     clients: dict[str, ApplicationClient] = {}
     for node in filter(services.is_visitor, description.write):
         commands = {"write": description.write[node], "read": description.read[node]}
@@ -96,9 +99,9 @@ def command_pairs(
 def store_of(
     node: str, client: ApplicationClient, keeps_data_s: float | None
 ) -> tuple[Store, VisitorPair]:
-    """Wrap a client of the application, such as a recorded visit, as a store for the workload.
+    """Wrap a client of the application, such as a recorded visit, so the workload can use it.
 
-    Return that store, and its only connection.
+    Return a `Store` whose writes and reads go through that client, and its only connection.
     """
     pair = EditingPair(client) if client.edits else VisitorPair(client)
     read = Kind.GET if pair.reads_singly else Kind.SCAN

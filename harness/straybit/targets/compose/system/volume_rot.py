@@ -129,7 +129,7 @@ class VolumeRot(FileDamage):
 
     @contextmanager
     def _naming_holders(self, data: StoredData) -> Iterator[None]:
-        """If the block finds no data to corrupt on a node, add to the error which nodes have it."""
+        """If bit rot finds no data to damage on its node, add to the error which nodes have it."""
         try:
             yield
         except VolumeRefusedError as error:
@@ -221,9 +221,10 @@ class VolumeRot(FileDamage):
         return unique.layout.is_queue and len(nodes) > 1 and self._host.node_of(self.node) in nodes
 
     def _why_unchecked(self, readers: set[str], written: Sequence[UniqueValues]) -> str:
-        """Return why bit rot on a node would go unseen by reads through the `readers`, or "".
+        """Return a message if no client reads from the node that bit rot has damaged, or else "".
 
-        A gateway, such as an S3 balancer, counts as reading from all nodes.
+        The damage would then go unseen. A client that reads through a gateway, such as an S3
+        balancer, counts as reading from all nodes.
         """
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
@@ -249,7 +250,7 @@ class VolumeRot(FileDamage):
 
     @override
     def read(self) -> list[RotRead]:
-        """Read the data hit by bit rot through each node that was not stopped on purpose."""
+        """Read the data that bit rot has damaged through each node not stopped on purpose."""
         skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
         reads = []
         for reader in self._readers:
@@ -285,9 +286,10 @@ class VolumeRot(FileDamage):
 
     @override
     def read_without_node(self) -> list[RotRead]:
-        """Read the data hit by bit rot through the other nodes, with the damaged one stopped.
+        """Stop the node that bit rot has damaged, and read the affected data through other nodes.
 
-        Of a gateway, only wrong reads count, since it has no data of its own that it could lack.
+        A read through a gateway is only returned if its value is wrong. A gateway stores nothing
+        itself, so a failed read there shows no loss.
         """
         with self._stopped():
             reads = self.read()
