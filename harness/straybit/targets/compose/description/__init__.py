@@ -1,1 +1,1 @@
-"""What a compose file says: its services, its `x-straybit`, and the files beside it."""
+"""Read a compose file: its services, its `x-straybit` description, and the files beside it."""

@@ -1,4 +1,4 @@
-"""Ask compose about its files. Its errors name a line and a cause, and quote no password."""
+"""Ask compose to parse its files, and reword its errors to name a line and quote no password."""
 
 from __future__ import annotations
 

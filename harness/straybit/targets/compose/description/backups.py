@@ -11,10 +11,10 @@ from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{db: {folder: /backups, backup: COMMAND, restore: COMMAND}}"
 EVERYTHING = "everything"
-"""The name of the entry for the whole application, unless a service or a group has it."""
+"""The name of the backup of the whole application, unless a service or a group has that name."""
 
 Commands = str | dict[str, str]
-"""A command for the store's leader, or one for each of some services and groups, in order."""
+"""A backup or restore command for the store's leader, or commands by service or group, in order."""
 
 
 class BackupSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

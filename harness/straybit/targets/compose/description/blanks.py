@@ -63,9 +63,10 @@ def without_services(description: Description, services: Collection[str]) -> Des
 
 
 def is_worth_starting(rest: Description) -> bool:
-    """Return whether tests could still detect harm if the services with blanks are left out.
+    """Return whether a description is still usable without the services that have blanks.
 
-    `rest` is the description without those services.
+    It is if its commands come in complete pairs, `traffic` is no blank, and tests can still detect
+    harm. `rest` is the description without those services.
     """
     has_pairs = bool(rest.write) == bool(rest.read) and bool(rest.put) == bool(rest.get)
     can_see = rest.has_store or bool(rest.state or rest.callers)

@@ -16,11 +16,11 @@ from straybit_faults.names import suggest_alternatives
 
 EXAMPLE = "{worker: {requests: {db: [read, write]}}}"
 ANY = "any"
-"""The kind for any request that is answered without an error, even a ping."""
+"""The request kind that matches any request which is answered without an error, even a ping."""
 SUBSCRIBE = "subscribe"
-"""The kind for an open connection that waits for messages."""
+"""The request kind for an open connection that waits for messages from a broker."""
 OTHER = "other"
-"""The kind for a request whose protocol does not say what it does, such as a script."""
+"""The request kind for a request, such as a script, whose protocol does not say what it does."""
 KINDS = ("read", "write", "publish", "fetch", "acknowledge", SUBSCRIBE, OTHER, ANY)
 
 _PORT_FIRST = re.compile(r":?(\d+(?:/.*)?)")
@@ -62,9 +62,9 @@ class Page:
 class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The description's settings for one caller, which say how to tell that the service works.
 
-    It must run, pass any `healthy` or `healthcheck`, listen on its `ports`, and answer each web
-    page of `get` as it did before. Each store must answer the kinds of request in `requests`. An
-    `optional` service only gets warnings.
+    The service must run, pass any `healthy` or `healthcheck`, listen on its `ports`, and answer
+    each web page of `get` as it did before the fault. It must also send its stores the kinds of
+    request in `requests`, with success. If an `optional` service fails, that is only a warning.
     """
 
     requests: dict[str, tuple[str, ...]] = {}
@@ -74,7 +74,10 @@ class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def pages(self) -> list[Page]:
-        """The web pages that a caller must serve, parsed from `get`. Raises ValueError."""
+        """The web pages to request as probes of a caller, parsed from its `get` setting.
+
+        Raises ValueError.
+        """
         texts = [self.get] if isinstance(self.get, str) else self.get
         return [Page.parse(text) for text in texts if text]
 
@@ -82,7 +85,7 @@ class CallerSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 def find_mistakes(
     callers: Mapping[str, CallerSettings], stores: Collection[str]
 ) -> Iterator[DescriptionError]:
-    """Yield an error for each entry of the description's `callers` that cannot work."""
+    """Yield an error for each invalid setting in the description's `callers` section."""
     for name, caller in callers.items():
         path = ["callers", name]
         for problem in _find_problems(caller, list(stores)):

@@ -1,4 +1,4 @@
-"""Tell quickly whether two runs had the same files, without compose or an engine."""
+"""Tell quickly whether two runs had the same compose files, without compose or an engine."""
 
 from __future__ import annotations
 

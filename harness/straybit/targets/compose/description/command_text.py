@@ -1,4 +1,4 @@
-"""Commands that YAML refuses or changes, or that are written for another shell.
+"""Detect a description's commands that YAML refuses or changes, or that are for another shell.
 
 The messages show the form that works. They never quote a command, which may contain a password.
 """

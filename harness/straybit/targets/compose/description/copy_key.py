@@ -15,7 +15,7 @@ _WRITE_KEY = re.compile(r"""(?s)x-straybit.*\b(write|visits)["']?\s*:""")
 
 
 def asks_for_copy(file: Path) -> bool:
-    """Return whether a description file certainly has tests run on a copy, by its text alone.
+    """Return whether a description file's raw text proves that tests will run on a copy.
 
     A value that depends on a variable is not certain, since only compose resolves those.
     """
@@ -35,9 +35,9 @@ def _allows_copy(content: Model) -> bool:
 
 
 def may_have_writes(file: Path) -> bool:
-    """Return whether a description may have commands or recorded requests that write data.
+    """Return whether a description may define the user's own writes, under `write` or `visits`.
 
-    Those are the keys `write` and `visits`, which may also be in its compose files.
+    Those settings may also be in the compose files that it names.
     """
     try:
         content = YAML(typ="base").load(read_text(file))

@@ -30,12 +30,12 @@ from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
 FILES_KEY = f"{KEY}-files"
-"""In a model, the key with the paths of the files that it was read from, if they are known."""
+"""The key of a parsed compose configuration that lists the files it was read from, if known."""
 _FOR_VISITOR = ("prepare", "healthy", "traffic")
 _PAIR = ("write", "read")
 """The two commands of which the visitor may have several pairs, as in `visitor/upload`."""
 IGNORED_KEYS = ("may_restore", "copy_mounts")
-"""The keys that are ignored: permissions in old descriptions, which a copy does not need."""
+"""The settings of old descriptions that are now ignored: permissions that a copy does not need."""
 
 T = TypeVar("T")
 
@@ -44,11 +44,11 @@ MIN_LIFETIME_S = 5.0
 
 
 class S3Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service that speaks S3. `port` is inside its container.
+    """The description's settings for connecting to a service that speaks S3.
 
-    With `https`, straybit's client uses TLS, and verifies no certificate.
-    With `keys_from`, the keys may name variables of that service's container, such as `$PASSWORD`.
-    With `anonymous`, requests are not signed.
+    `port` is inside its container. With `https`, straybit's client uses TLS, and verifies no
+    certificate. With `keys_from`, the access key and the secret key may name variables of that
+    service's container, such as `$PASSWORD`. With `anonymous`, requests are not signed.
     """
 
     access_key: str = ""
@@ -64,9 +64,10 @@ class S3Settings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class TlsSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The paths of a TLS server's certificate and key in its container, for straybit's proxy.
+    """The paths of a TLS server's certificate and private key in its container.
 
-    Without them, the proxy uses a throwaway certificate.
+    straybit's proxy uses them to end that server's TLS connections. Without them, it uses a
+    throwaway certificate.
     """
 
     certificate: str = ""
@@ -154,7 +155,7 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def commands(self) -> dict[str, Mapping[str, str]]:
-        """The user's commands for containers, by key (such as `read`) and then by service."""
+        """The description's shell commands for containers, by setting (like `read`) and service."""
         return {
             "prepare": {VISITOR: self.prepare} if isinstance(self.prepare, str) else self.prepare,
             "healthy": self.healthy,
@@ -171,9 +172,10 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def visit_files(self) -> list[tuple[str, str]]:
-        """The node name and the file of each recorded visit that the description lists.
+        """The name and the file of each recorded visit that the description lists.
 
-        The workload uses each visit like a node, under a name such as `visitor/upload`.
+        The workload writes through each visit as it would through a node, under a name such as
+        `visitor/upload`.
         """
         names = [self.visits] if isinstance(self.visits, str) else self.visits
         return [(name_visit(name, is_alone=VISITOR not in self.write), name) for name in names]
@@ -185,7 +187,11 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def replica_sets(self) -> list[Collection[str]]:
-        """The sets of services that should hold the same data: one driver or command reads them."""
+        """The sets of services that are replicas of each other, according to the description.
+
+        Those are the nodes of one store, and services with the same `read`, `get` or `state`
+        command.
+        """
         sets: list[Collection[str]] = [store.nodes for store in self.stores.values()]
         for commands in (self.read, self.get, self.state):
             for command in set(commands.values()):
@@ -206,7 +212,11 @@ class Description(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def describes_cluster(self) -> bool:
-        """Whether the described nodes talk to each other by themselves, as replicas do."""
+        """Whether the description suggests nodes that talk to each other by themselves.
+
+        Replicas do so. The signs are `healthy`, `groups`, `stores`, `checks`, or `traffic` by
+        service.
+        """
         has_nodes = self.healthy or self.groups or self.stores
         return bool(has_nodes or self.checks or isinstance(self.traffic, dict))
 
@@ -376,9 +386,10 @@ def describe_ignored(files: Sequence[Path]) -> Iterator[str]:
 
 
 def refuse_hosts(sources: Mapping[str, str], advice: str = "") -> None:
-    """Raise EngineError if the application uses an outside host whose data a fault could damage.
+    """Raise EngineError about the first of the given outside hosts, if there is any.
 
-    `sources` has those hosts, each with where it was found.
+    The application uses those hosts, so a fault could damage their data. `sources` has each host
+    with where it was found.
     """
     if not sources:
         return

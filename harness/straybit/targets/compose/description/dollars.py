@@ -1,4 +1,4 @@
-"""Commands in which compose would replace a variable that only straybit can fill in.
+"""Detect commands in which compose would replace a variable that only straybit can fill in.
 
 Compose turns `rm -rf /data/$KEY` into `rm -rf /data/`, and its model shows no trace of that.
 So these functions ask compose for the description as it was written, with anchors resolved
@@ -47,7 +47,7 @@ _MARKERS = {name: f"straybit-marks-{name.lower()}" for name in VARIABLES}
 
 @dataclass(frozen=True)
 class Variables:
-    """The environment variables that are known to have a value in compose, and the unset ones."""
+    """The environment variables that have a value when compose runs, and those that are unset."""
 
     with_values: Collection[str] = ()
     unset: Collection[str] = ()
@@ -123,13 +123,16 @@ def find_single_dollars(source: Model, with_values: Collection[str] = ()) -> lis
 
 
 def _other_variables_in(command: str) -> list[str]:
-    """Return the user's own variables that a command uses without a default value."""
+    """Return the variables that a description's command uses without a default value.
+
+    Those that straybit fills in, such as `$ID`, are left out.
+    """
     names = dict.fromkeys(filter(None, map("".join, _NEEDING_VALUE.findall(command))))
     return [name for name in names if name not in VARIABLES]
 
 
 def _describe_unset(command: str, unset: Collection[str]) -> str:
-    """Return a complaint about the variables that a command uses and that are not set, or "".
+    """Return an error message if a description's command uses unset variables, or else "".
 
     The result continues a sentence that names the command.
     """

@@ -1,4 +1,4 @@
-"""Take the values of a user's files out of an error of compose. No I/O.
+"""Mask the values from a user's files in a compose error, since they may be secrets. No I/O.
 
 Compose quotes what it cannot read, whole or in pieces, and no pattern tells a password from other
 text. So this module compares the error with the files. Only keys, and values that are plain names
@@ -42,7 +42,7 @@ class _PrivateValue:
 def withhold_values(error: str, texts: Mapping[Path, str]) -> tuple[str, tuple[Path, int] | None]:
     """Mask with `***` what a compose error quotes from the user's files, and make it one line.
 
-    Also return the file and the line that it quotes most, if there is one.
+    Also return the file and the line number from which the error quotes the most, if any.
     """
     public = {word for file in texts for word in _WORD.findall(str(file))}
     values = []

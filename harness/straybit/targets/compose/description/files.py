@@ -16,7 +16,7 @@ from straybit.quoting.dollars import unescape_dollars
 from straybit.targets.compose.description.env_files import read_env_file
 
 FOR_KEY = "x-straybit-for"
-"""In a file of its own, the key that names the compose files, relative to the description."""
+"""The key with which a separate description file names its compose files, by relative paths."""
 DEFAULT_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 
 _FILE_NAME = re.compile(r"[\w./-]+\.ya?ml\b")
@@ -150,7 +150,7 @@ def may_have_key(key: str, path: Path) -> bool:
 def read_without_comments(path: Path) -> str:
     """Return the text of a YAML file without its comments; "" if it cannot be read.
 
-    The lines keep their numbers.
+    No line is removed, so line numbers stay valid.
     """
     return _COMMENT.sub("", read_text(path))
 

@@ -90,7 +90,10 @@ def _require_valid(value: object, annotation: object, path: Sequence[str]) -> No
 
 
 def describe_values(annotation: object) -> str:
-    """Describe the values that a type allows, like `default, majority or a whole number from 0`."""
+    """Describe the values that a setting's type allows, for an error message.
+
+    An example is `default, majority or a whole number from 0`.
+    """
     *others, last = (word for option in _options_of(annotation) for word in _words_for(option))
     return f"{', '.join(others)} or {last}" if others else last
 

@@ -15,14 +15,14 @@ from straybit.quoting.dollars import unescape_dollars
 from straybit_faults.values import known_schemes
 
 Model = Mapping[str, Any]
-"""A compose application, or one of its services."""
+"""The parsed compose configuration of an application, or of one of its services."""
 
 UNKNOWN_PORT = 65_535
 """The placeholder for a link's port if only the callee's image knows the port."""
 
 
 class ComposeLink(msgspec.Struct, frozen=True, order=True):
-    """Connections from the service `caller` to a port of the service `callee`."""
+    """A link of a compose application: the service `caller` connects to a port of `callee`."""
 
     caller: str
     callee: str
@@ -65,9 +65,9 @@ def _is_job(dependency: Model) -> bool:
 
 
 def owner_of(model: Model, name: str) -> str:
-    """Return the service whose network a service uses.
+    """Return the name of the compose service whose network namespace a given service runs in.
 
-    That is its own, unless `network_mode` names another one.
+    That is the service itself, unless its `network_mode` names another one.
     """
     mode = model["services"][name].get("network_mode") or ""
     other = mode.removeprefix("service:")
@@ -112,7 +112,10 @@ def published_ports(service: Model) -> list[int]:
 
 
 def settings_of(service: Model) -> dict[str, str]:
-    """Return a compose service's environment variables, plus its command under the key ""."""
+    """Return a compose service's environment variables and command line as one dict.
+
+    The command line has the empty string as its name.
+    """
     words = " ".join(
         map(str, (*(service.get("entrypoint") or ()), *(service.get("command") or ())))
     )
@@ -144,7 +147,7 @@ def outside_hosts(model: Model) -> dict[str, str]:
 
 
 def callees_first(links: Collection[ComposeLink]) -> list[str]:
-    """Sort the services of some links so that each comes after the services that it calls.
+    """Return the services at the ends of the given links, each after the services that it calls.
 
     Services that call each other are in any order.
     """

@@ -1,4 +1,4 @@
-"""Mistakes that the text of x-straybit shows by itself. This module does no I/O."""
+"""Find the mistakes in x-straybit that show without running anything. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def refuse(mistakes: Sequence[str]) -> None:
 
 
 def find_conflicts(as_written: Description) -> Iterator[str]:
-    """Yield an error line for each service whose groups give it conflicting settings."""
+    """Yield an error message for each service that gets conflicting settings from its groups."""
     for key, values in {**as_written.commands, "notices": as_written.notices}.items():
         for service, groups in _groups_by_service(values, as_written).items():
             if service not in values and len({values[group] for group in groups}) > 1:
@@ -43,7 +43,7 @@ def _groups_by_service(values: Mapping[str, str], description: Description) -> d
 
 
 def first_programs(command: str) -> list[str]:
-    """Return the programs that a script certainly needs: those of its first pipeline.
+    """Return the programs in the first pipeline of a shell script, which it certainly needs.
 
     Later ones may depend on what the script has done by then, such as a change of PATH.
     """

@@ -37,7 +37,10 @@ def explain_missing_mounts(model: Model, image: str) -> str:
 
 
 def _sources_with_content(model: Model) -> Iterator[tuple[Path, str]]:
-    """Yield the host path and the service of each bind mount that has content on this machine."""
+    """Yield the host path and the service of each bind mount whose source is not empty.
+
+    This looks on the machine that runs straybit, which need not be Docker's host.
+    """
     for name, service in model["services"].items():
         mounts = service.get("volumes") or ()
         sources = [mount["source"] for mount in mounts if mount["type"] == "bind"]
@@ -58,7 +61,7 @@ def _has_content(path: Path) -> bool:
 
 
 def engine_lacks(source: Path, image: str) -> bool:
-    """Return whether a path on the engine's host is missing, or an empty folder."""
+    """Return whether a bind mount's source is missing or an empty folder on Docker's host."""
     # Unlike --volume, --mount creates nothing.
     mount = f'--mount=type=bind,"source={source}",target=/mounted,readonly'
     run = ["run", "--rm", "--network=none", "--cap-drop=ALL", mount, "--entrypoint=find", image]

@@ -14,7 +14,7 @@ EXAMPLE = "{web: {exempt: [/app/cache]}}"
 
 
 class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The settings of one service in `own_data`: what may be lost, and what must not.
+    """The description's `own_data` settings for one service: which data it is allowed to lose.
 
     `exempt` has files, folders and tables (`FILE:TABLE`) that may be lost, or patterns. `keep` has
     files, folders or patterns that must survive, although they look disposable.
@@ -25,7 +25,10 @@ class OwnDataSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def patterns(self) -> tuple[str, ...]:
-        """The path patterns of the data that a service may lose, without any trailing slash."""
+        """The user's patterns for the files and tables that a service is allowed to lose.
+
+        Any trailing slash is removed.
+        """
         return tuple(pattern.rstrip("/") or pattern for pattern in self.exempt)
 
     def must_keep(self, path: str) -> bool:

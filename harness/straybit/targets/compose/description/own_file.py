@@ -63,9 +63,10 @@ class DescriptionFile:
 
 
 def split_files(files: Sequence[str]) -> tuple[list[str], DescriptionFile | None]:
-    """Return the compose files that the user means, and the description if one is among them.
+    """Resolve the files that the user has named into compose files and at most one description.
 
-    Raises TargetError and EngineError.
+    A description file is replaced by the compose files that it names. Raises TargetError and
+    EngineError.
     """
     candidates = [file for file in files if may_have_key(FOR_KEY, Path(file))]
     sources = {file: _parse(Path(file), (), "--no-interpolate") for file in candidates}

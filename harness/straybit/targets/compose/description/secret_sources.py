@@ -34,10 +34,10 @@ _PLACE_VARIABLE = re.compile(
     r"|(?:TABLE|SCHEMA|COLLECTION|BUCKET|QUEUE|TOPIC|STREAM)(?:_?NAME)?)$",
     re.IGNORECASE,
 )
-"""Matches the names of variables that hold a place of data, such as a folder or a table.
+"""Matches the names of variables that say where data is kept, such as a folder or a table.
 
-Their values must stay readable: advice names these places, and the judges tell them apart by their
-names.
+Their values must not be masked: advice names these places, and the comparison of data tells them
+apart by their names.
 """
 
 Variables = Sequence[tuple[str, str]]

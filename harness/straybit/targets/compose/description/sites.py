@@ -16,7 +16,7 @@ from straybit.targets.compose.description.callers import Page
 from straybit.targets.compose.description.links import Model, published_ports, settings_of
 
 MAX_ROUTES = 8
-"""How many alternatives of one rule are read."""
+"""How many alternatives of one routing rule are read."""
 UNKNOWN_HOST = "straybit-unrouted.invalid"
 UNKNOWN_FOLDER = "/straybit-unrouted"
 
@@ -46,7 +46,7 @@ class Site:
         return f"{self.host}{self.path}"
 
     def page_on(self, port: int) -> Page:
-        """Return the root page of a reverse proxy's route, at one of the proxy's ports."""
+        """Return the web page at the host and path of a reverse proxy's route, on a given port."""
         return Page(port, self.path, self.host) if self.host else Page(port, self.path)
 
     def has(self, page: Page) -> bool:
@@ -54,7 +54,7 @@ class Site:
         return self.host in ("", page.host) and page.path.startswith(self.path)
 
     def beside(self, page: Page) -> Page | None:
-        """Return a URL like that of `page` which this route of a reverse proxy does not match.
+        """Return a variant of a web page's URL that a reverse proxy's route does not match.
 
         Its reply shows what the proxy would answer without the route. Return None if the route
         matches every request.

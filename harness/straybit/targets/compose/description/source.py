@@ -1,4 +1,4 @@
-"""Where and how a value is written in YAML files. Only compose decides what it means."""
+"""Find where and how a value is written in YAML files. Only compose decides what it means."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Scalar:
 
 @dataclass(frozen=True)
 class Entry:
-    """The place of a key or an item in a YAML file, and its value as it is written.
+    """The file and line of a key or list item in YAML, and its value as it is written.
 
     It has no `scalar` if its value is a list or a mapping.
     """
@@ -91,7 +91,10 @@ def _descend(root: Node, path: Sequence[str]) -> tuple[Node, Node] | None:
 
 
 def _children(node: Node) -> Iterator[tuple[Node, Node]]:
-    """Yield the keys and values of a YAML node, its own before those that it merges."""
+    """Yield the keys and values of a parsed YAML mapping, then those that it merges with `<<`.
+
+    For a YAML list, each item is both the key and the value.
+    """
     if isinstance(node, SequenceNode):
         yield from ((item, item) for item in node.value)
     elif isinstance(node, MappingNode):

@@ -1,4 +1,4 @@
-"""Why compose cannot read a file, or reads less than its author meant.
+"""Explain why compose cannot read a file, or reads less than its author meant.
 
 Compose decides what is valid. These functions only find better words for its verdict.
 """
@@ -24,10 +24,10 @@ from straybit.targets.compose.description.files import (
 from straybit.targets.compose.description.links import Model
 
 MIN_SIMILARITY = 0.85
-"""How much a key must resemble ours to count as misspelt. `x-straybit-old` has 0.83."""
+"""How similar a key must be to `x-straybit` to count as a typo. `x-straybit-old` has 0.83."""
 
 _ODD_SPACE = re.compile(r"\s*?([\w.-]+:)?(?P<space>[^\S \t])")
-"""Matches a space that YAML takes for a letter, in the indentation or after a key."""
+"""Matches an unusual space that YAML reads as text, in the indentation or after a key."""
 _TAB = re.compile(r" *\t\s*\S")
 _YAML_ERROR = re.compile(r"(?<![\w.])yaml(:| load error)")
 
@@ -49,13 +49,19 @@ def explain_error(message: str, reason: str, files: Sequence[Path]) -> str:
 
 
 def why_empty(file: Path) -> str:
-    """Return the end of an error sentence if a YAML file is empty or has only comments, or ""."""
+    """Return the end of an error message for a YAML file without content, or else "".
+
+    The result continues a sentence that names the file. Comments are no content.
+    """
     is_empty = file.is_file() and not read_without_comments(file).strip()
     return "is empty, or has only comments." if is_empty else ""
 
 
 def why_unreadable(file: Path) -> str:
-    """Return the end of an error sentence if a file cannot be read as text, or else ""."""
+    """Return why a file cannot be read as text, such as `is a folder, not a file.`, or "".
+
+    The result continues a sentence that names the file.
+    """
     if file.is_dir():
         return "is a folder, not a file."
     if file.exists() and not file.is_file():

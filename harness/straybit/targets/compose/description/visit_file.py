@@ -1,4 +1,4 @@
-"""Read and write the file of a visit. Errors name the line, and quote no value."""
+"""Read and write the YAML file of a recorded visit. Errors name the line, and quote no value."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The volumes of a compose application: which may be touched, their copies, and their agents."""
+"""Disk faults on a compose application: which volumes they may damage, and their helpers."""

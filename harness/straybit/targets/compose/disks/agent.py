@@ -1,4 +1,4 @@
-"""The containers in which the agents of `straybit_faults` run."""
+"""The helper containers that run the programs (agents) of `straybit_faults`."""
 
 from __future__ import annotations
 

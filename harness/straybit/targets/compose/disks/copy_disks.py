@@ -1,4 +1,4 @@
-"""The volumes of a copy, as the faults of disks see them. A damaged copy is replaced."""
+"""Prepare a copy's volumes for disk faults. A damaged copy is replaced before the next test."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class CopyDisks:
         self.is_spent = False
         """Whether the next test needs another copy."""
         self.agents = ExitStack()
-        """A stack that ends the other agents that a test has started."""
+        """An exit stack that stops the other helper containers which a test has started."""
         self._start_order: Sequence[str] = []
         self._run_without_disks = f"{self._application.run_label}-substitutes"
         self._latest: tuple[list[str], DataVolumes] | None = None
@@ -95,7 +95,7 @@ class CopyDisks:
         return self._latest[1]
 
     def nodes(self) -> Mapping[str, NodeMounts]:
-        """Return the mounts of each container that has a volume for data."""
+        """Return the mounts of each of the copy's containers that keeps data in a volume."""
         return self.find_data().mounts
 
     def users_of(self, names: Collection[str]) -> list[str]:
@@ -112,10 +112,10 @@ class CopyDisks:
         return closing(AgentContainer(self.image, names, labels=agent_labels(self._application)))
 
     def files_with(self, data: bytes, *, since: float = 0.0) -> dict[str, list[StoredFile]]:
-        """Return the files of each node that contain the given bytes. This only reads.
+        """Search each node's volumes for the given bytes, and return the files that have them.
 
-        `since` is a Unix time on the engine's clock.
-        Files that were last changed earlier are skipped.
+        This changes nothing. `since` is a Unix time on the engine's clock. Files that were last
+        changed earlier are skipped.
         """
         nodes = self.nodes()
         with self.reading(volumes_in(*nodes.values())) as agent:
@@ -136,7 +136,7 @@ class CopyDisks:
 
     @property
     def has_had_fault(self) -> bool:
-        """Whether the current test has begun a fault of the copy's disks or containers."""
+        """Whether the current test has begun a fault that alters the copy's disks or containers."""
         return self._targets is not None or self.is_damaged
 
     def require_volumes(self, *names: str) -> None:
@@ -248,11 +248,14 @@ class CopyDisks:
             raise
 
     def start(self, names: Collection[str]) -> None:
-        """Start the given containers that have exited, in the order of their IP addresses."""
+        """Start the given exited containers, in the order of their earlier IP addresses."""
         self._services.start_together(self.in_start_order(names))
 
     def in_start_order(self, names: Collection[str]) -> list[str]:
-        """Sort containers by the IP addresses that they had before the first fault, if any."""
+        """Return containers in the order to start them, so that they get their old IP addresses.
+
+        That is the order of their addresses before the first fault, if there has been one.
+        """
         ranks = {name: rank for rank, name in enumerate(self._start_order)}
         return sorted(set(names), key=lambda name: ranks.get(name, len(ranks)))
 
@@ -261,7 +264,7 @@ class CopyDisks:
         self.is_damaged = True
 
     def accept_state(self) -> None:
-        """Mark the copy as reusable by later tests, since a fault was shown to be harmless."""
+        """Mark the copy as reusable by later tests, after a trial that left its data intact."""
         self.is_damaged = False
 
     def release(self) -> None:
@@ -284,7 +287,7 @@ class CopyDisks:
         return self.private.agent.ask(MeasureCapacity(), int)
 
     def _describe_full_disks(self) -> Iterator[str]:
-        """Yield a line for each private disk that is full, although no fault has filled it.
+        """Yield a warning for each private disk that is full, although no fault has filled it.
 
         The user's own disk would have had more room.
         """

@@ -19,9 +19,9 @@ ROOT = "/"
 
 @dataclass(frozen=True, order=True)
 class DataFolder:
-    """A store's data folder that is in no volume, and the mount point of a volume to hold it.
+    """A store's data folder that is in no volume, and where to mount a volume to keep it.
 
-    `point` is that mount point. No volume can be mounted at the folder `ROOT`.
+    `point` is that mount point. It cannot be the root directory, `ROOT`.
     """
 
     path: str
@@ -29,7 +29,7 @@ class DataFolder:
 
 
 def folder_pattern(store: KnownStore | None) -> str:
-    """Return a regular expression that matches a store's data folder at the start of a path.
+    """Return a regex that extracts a known store's data folder from the path of a file in it.
 
     Return "" if straybit does not know how to recognise that folder.
     """
@@ -55,7 +55,7 @@ def list_unmounted(
 def find_unmounted(
     engine: Engine, container: ContainerDetails, store: KnownStore | None, *, save_point: str = ""
 ) -> list[DataFolder]:
-    """Return the folders in which a store keeps data in its container's writable layer.
+    """Return a store's data folders that are in its container's writable layer, not in a volume.
 
     For the `save_point`, see `DrivenStore.save_points`. Raises EngineError.
     """

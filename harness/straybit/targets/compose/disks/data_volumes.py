@@ -36,7 +36,10 @@ class DataVolumes:
     out_of_reach: Sequence[ForeignMount]
 
     def describe_unreachable(self, names: Collection[str]) -> str:
-        """Return a sentence if a container may keep data where no disk fault reaches; or ""."""
+        """Return a warning if a container may keep data in a mount that disk faults cannot hit.
+
+        Otherwise, return "".
+        """
         for one in self.out_of_reach:
             if one.container in names:
                 return (
@@ -124,7 +127,7 @@ def _may_hold_data(use: MountUse, *, has_driver: bool) -> bool:
 def _find_at_peers(
     description: Description, with_data: Collection[ForeignMount], folders: Iterable[ForeignMount]
 ) -> list[ForeignMount]:
-    """Return the mounts of a store's replicas at the paths where one of its nodes keeps data.
+    """Return the mounts that a store's other nodes have at the paths where one node keeps data.
 
     These hold data, too, although a replica may write to its own only after a failover.
     """

@@ -1,7 +1,7 @@
-"""The engine's side of the private disks, which `straybit_faults.disk.private` describes.
+"""Create and remove private disks through Docker. `straybit_faults.disk.private` describes them.
 
-They are a run of their own, so that the guardian and `straybit sweep` find them by their labels.
-Functions raise VolumeRefusedError and EngineError.
+They are labelled as a run of their own, so that the cleanup process (the guardian) and `straybit
+sweep` find them. Functions raise VolumeRefusedError and EngineError.
 """
 
 from __future__ import annotations
@@ -31,11 +31,10 @@ _UNDO_KEY = "private disks"
 class PrivateDisks:
     """A set of private disks (loop devices) that are mounted over some Docker volumes.
 
-    They are empty at first. Only `cover` changes those volumes.
+    The disks are empty at first. Only `cover` changes the volumes, which must be straybit's own.
 
-    The volumes must be straybit's own.
-    On an engine without mount propagation, links replace the mounts,
-    and each volume's folder is renamed. For `coming_bytes`, see `CreateDisks`.
+    On an engine without mount propagation, symbolic links replace the mounts, and each volume's
+    folder is renamed. For `coming_bytes`, see `CreateDisks`.
     """
 
     agent: AgentProcess
@@ -60,7 +59,7 @@ class PrivateDisks:
         self._links: dict[str, str] = {}
         self.covers = covers
         self._has_record = False
-        """Whether the marker volume exists, whose label says that the others are covered."""
+        """Whether the marker volume exists, whose label says that the disks cover the volumes."""
         guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         try:
             self._create()
@@ -106,9 +105,10 @@ class PrivateDisks:
         return results
 
     def uncover(self) -> None:
-        """Take the private disks off the Docker volumes, once their containers have exited.
+        """Unmount the private disks from the Docker volumes, once their containers have exited.
 
-        This undoes `cover`. The guardian process would need a new helper container for that.
+        This undoes `cover`. Leaving it to the cleanup process (the guardian) would take a new
+        helper container.
         """
         if self._has_record:
             self.agent.do(protocol.UncoverVolumes())
@@ -123,7 +123,8 @@ class PrivateDisks:
     def _hold(self) -> None:
         """Start an idle container that keeps the private disks mounted.
 
-        This is only needed on an engine where the volumes reach these disks through links.
+        This is only needed on an engine without mount propagation, where symbolic links lead from
+        the volumes to these disks.
         """
         if not self._links:
             return

@@ -29,16 +29,16 @@ def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> No
 
 
 def halt(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Kill containers at one instant, and keep them down."""
+    """Kill containers at one instant, and stop any that a restart policy starts again."""
     with DeferredSignals():
         containers.kill(*names)
         _keep_down(containers, names)
 
 
 def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Kill containers one by one, and keep them down.
+    """Kill containers one by one, and stop any that a restart policy starts again.
 
-    Unlike `halt`, this also works for a node that cannot be frozen.
+    Unlike `halt`, this also works for a container that cannot be paused.
     """
     for name in names:
         containers.kill(name)

@@ -33,7 +33,7 @@ A store may cut long data into blocks or shards.
 PIECES = 8
 MAX_REFILLS = 6
 MAX_IDS = 200
-"""How many of the first ids are searched for. A load writes thousands."""
+"""How many of the workload's first ids to search files for. It may write thousands."""
 _FIRST_DIGIT_OF_NUMBER = -6
 """The position of a byte in a workload's value that is always `0`.
 
@@ -43,7 +43,7 @@ A flip of it makes an id that was never written.
 
 @dataclass(frozen=True)
 class DataReader:
-    """A reader that fetches data through one node, to see whether bit rot has changed it.
+    """Reads stored data back through one node, to see whether bit rot has changed it.
 
     `compare` gets the damaged bytes, and may raise anything.
     """
@@ -51,10 +51,10 @@ class DataReader:
     node: str
     compare: Callable[[bytes], ReadResult]
     body: bytes | None = None
-    """The body of the one object of the workload that this reader reads."""
+    """The expected body of the workload's S3 object, if this reader reads only that one."""
 
     def read(self, rotten: bytes) -> RotRead:
-        """Read data through one node after bit rot, and return whether it came back intact."""
+        """Read data through one node after bit rot; return how it came back, or why it did not."""
         try:
             return RotRead(self.node, self.compare(rotten))
         except ChecksumError as error:
@@ -66,14 +66,18 @@ class DataReader:
 
 @dataclass
 class StoredData:
-    """The data at which bit rot aims: byte strings that locate it in files, and its readers."""
+    """The stored data that bit rot should damage, with the means to find it and to read it back.
+
+    `needles` are byte strings to search files for, and each of the `readers` reads through one
+    node.
+    """
 
     needles: list[Needle] = field(default_factory=list)
     readers: list[DataReader] = field(default_factory=list)
 
 
 def needles_in(data: bytes, offset: int | None) -> list[Needle]:
-    """Return pieces of some data by which to find it in a node's files.
+    """Return short byte strings from stored data, to search a node's files for that data.
 
     They come from around `offset`, or else from all over the data.
     """
@@ -96,8 +100,8 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) -> None:
     """Upload S3 objects until a node's disk has one of each size that the workload writes.
 
-    Give up after a few tries. A quorum may acknowledge a write without that node.
-    Bit rot would then hit another kind of file, or find nothing in the file that it names.
+    Give up after a few tries. A quorum may acknowledge a write without that node. Without every
+    size, bit rot would hit another kind of file, or find nothing in the file that the test names.
     """
     sizes: set[int] = set()
     for _ in range(MAX_REFILLS if unique.store.stores_objects else 0):
@@ -152,9 +156,10 @@ def workload_data(written: Sequence[UniqueValues]) -> StoredData:
 
 
 def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
-    """Yield a piece of the random padding of each written value, to find it in a node's files.
+    """Yield a piece of each workload value's random padding, to search a node's files for it.
 
-    The ids in the values resemble each other, so LZ4 shortens them. Random padding stays as it is.
+    The ids in the values resemble each other, so LZ4 compression makes them unrecognisable. Random
+    padding stays as it is.
     """
     for key in keys:
         padding = text_of(key).removeprefix(value_of(key))
@@ -163,7 +168,7 @@ def _needles_in_padding(keys: Sequence[str]) -> Iterator[Needle]:
 
 
 def why_unreadable(written: Sequence[UniqueValues], node: str) -> str:
-    """Return the error of the workload's read from a node before bit rot was applied, or ""."""
+    """Return why the workload could not read from a node even before bit rot was applied, or ""."""
     for unique in written:
         reading = unique.so_far().holdings(0, TrialStage.BASELINE).get(node)
         if reading is not None and reading.error:
@@ -190,7 +195,7 @@ def download(
 ) -> Iterator[tuple[bytes, DataReader]]:
     """Download an S3 object from each endpoint that has it, before bit rot damages it.
 
-    Yield each body, with a reader that compares later downloads with it.
+    Yield each downloaded body, with an object that later downloads it again to compare the two.
     """
     for node, route in routes.items():
         with closing(route.connect()) as s3:
@@ -216,9 +221,9 @@ def _compare_object(route: S3Route, bucket: str, key: str, body: bytes, _: bytes
 
 
 def state_readers(services: ComposeServices, value: bytes) -> Iterator[DataReader]:
-    """Yield a reader for each node whose `state` command now prints a given value.
+    """Yield an object to detect bit rot for each node whose `state` output has a given value.
 
-    The reader later shows whether bit rot has changed or removed that value.
+    That object later runs the command again, to see whether the value has changed or is gone.
     """
     for node in services.baseline_states:
         print_state = partial(services.shell, node, services.description.state[service_of(node)])

@@ -73,7 +73,7 @@ class ForeignMount:
 
     @property
     def point(self) -> str:
-        """The mount's path in the container."""
+        """The path at which a bind mount or other unusual mount appears in its container."""
         return self.mount.destination.rstrip("/")
 
 
@@ -143,7 +143,7 @@ def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -
 
 
 def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:
-    """Raise VolumeRefusedError if a glob for bit rot lies outside a node's writable volumes."""
+    """Raise VolumeRefusedError if bit rot's file pattern is outside a node's writable volumes."""
     if ".." in PurePosixPath(pattern).parts:
         raise VolumeRefusedError(f"{pattern} may lead out of the volume. Write it without `..`")
     writable = [point for point, volume in mounts.items() if volume]

@@ -10,10 +10,10 @@ from straybit.targets.compose.drafting.seen import SeenCluster
 
 
 class ApplicationTests(Family):
-    """Drafts the tests of a whole application: reboots, new containers, updates and writes."""
+    """Drafts the tests that concern a whole application, such as a reboot or a new version."""
 
     def add_whole_application(self) -> None:
-        """Draft the tests that reboot or update the whole application, if they run on a copy."""
+        """Draft the tests of a reboot and of a new version of the application, given a copy."""
         seen = self._seen
         if not self._outline.is_tested_as_a_whole:
             if seen.checked_callers:

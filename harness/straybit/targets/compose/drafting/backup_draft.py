@@ -36,9 +36,9 @@ class LackingStore(NamedTuple):
 class BackupDraft:
     """Drafts the backup and restore commands that a description lacks under its key `backups`.
 
-    There is one entry for each store, and one for the application's files and SQLite databases. The
-    latter is called `everything`, and also takes the commands of each store that is a single
-    server.
+    There is one entry for each store, and one called `everything` for the application's files and
+    SQLite databases. If that entry exists, the commands of each store with a single node go into
+    it.
     """
 
     def __init__(self, seen: SeenApplication, stores: Mapping[str, LackingStore]) -> None:

@@ -1,4 +1,4 @@
-"""Fit a store's usual commands for a backup to its servers. None of them is run."""
+"""Adapt a store's usual backup commands to its servers, without running any of them."""
 
 from __future__ import annotations
 

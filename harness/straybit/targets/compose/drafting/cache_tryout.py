@@ -32,7 +32,7 @@ _ID = re.compile(rb"[\da-f]{8}-[\da-f-]{27}|[^\W_]*\d[^\W_]*")
 def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> SeenApplication:
     """Find the stores that are only caches: empty each in the copy, and see if it is refilled.
 
-    Return the findings `seen` with those stores marked. Call this last, since it deletes their
+    Return the findings of `init` with those stores marked. Call this last, since it deletes their
     data.
     """
     assert services.copy is not None, "only the store of a copy may be emptied"
@@ -52,9 +52,9 @@ def with_caches(seen: SeenApplication, services: ComposeServices, say: Say) -> S
 
 
 def _is_candidate(tried: TriedStore, seen: SeenApplication, services: ComposeServices) -> bool:
-    """Return whether a store may be only a cache, since it has one node and no volume for its data.
+    """Return whether to test if a store is only a cache: it has one node and no lasting volume.
 
-    A store that the user has described stays as it is.
+    A store that the user has described is never tested for that.
     """
     names = [name for node in tried.settings.nodes for name in services.replicas_of(node)]
     if tried.error or tried.is_cache or seen.description.stores or len(names) != 1:

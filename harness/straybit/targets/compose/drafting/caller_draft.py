@@ -1,4 +1,4 @@
-"""Draft `callers`, and tell the user what those check. This module does no I/O."""
+"""Draft the description's `callers`, and say how tests probe them. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ class CallerDraft:
         return " ".join(words)
 
     def describe_checks(self) -> Iterator[str]:
-        """Yield a sentence for each service on how the tests check it."""
+        """Yield a sentence for each caller on how the drafted tests tell that it works."""
         for service, caller in self._seen.callers.items():
             if caller.is_optional:
                 yield f"{service} only gets warnings, since nothing seems to need it."
@@ -127,7 +127,7 @@ class CallerDraft:
         yield from (f"its requests to {self._stores[node]}" for node in caller.requests)
 
     def describe_unchecked(self) -> Iterator[str]:
-        """Yield advice for each service whose use of a store the drafted tests cannot check."""
+        """Yield advice for each service whose use of a store the drafted tests do not exercise."""
         callers = self._seen.callers.items()
         for site in (site for _, caller in callers for site in caller.unreached_sites):
             yield (

@@ -18,11 +18,11 @@ from straybit.targets.compose.drafting.store_use import StoreUse
 from straybit.targets.compose.session import Say
 
 RECONNECT_S = 20.0
-"""How long a restarted service may take to connect."""
+"""How long a restarted service may take to reconnect to its store."""
 
 
 class CallerTryout:
-    """Finds out by trying how drafted tests can tell that each service in `names` works.
+    """Tries probes on each caller in `names`, to find those by which tests can tell that it works.
 
     It needs the traffic that the proxies have recorded on all links since attaching. Methods raise
     BackendError and ProxyError.
@@ -45,7 +45,7 @@ class CallerTryout:
         self._choice = PageChoice(neighbours, self._use)
 
     def run(self, *, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """Try probes on each service, and return how drafted tests can tell that it works.
+        """Try probes on each caller, and return those by which drafted tests can tell it works.
 
         If attaching has cut a service off from its store, that service is restarted, and all are
         tried again. The `silent` ones are known to send no requests by themselves.
@@ -63,10 +63,10 @@ class CallerTryout:
         return {name: self._with_role(name, running) for name in running}
 
     def _try_all(self, silent: Collection[str]) -> dict[str, TriedCaller]:
-        """Probe each running service once, and return how tests can tell that it works.
+        """Try probes on each running caller, and return those by which tests can tell it works.
 
-        Services with a published port come first, so that their web pages are the ones chosen to
-        reach the stores.
+        Services with a published port come first, so that tests exercise the stores through the web
+        pages of those services.
         """
         self._use.watch(self._say, silent=silent)
         names = [name for name in self._names if self._services.running(name)]

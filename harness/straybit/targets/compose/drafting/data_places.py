@@ -58,9 +58,9 @@ class DataPlace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def describe_places(places: Sequence[DataPlace]) -> Iterator[str]:
-    """Yield a line for each folder or file of data, on whether it survives `docker compose down`.
+    """Yield a sentence for each data folder or file on whether `docker compose down` loses it.
 
-    Of a service's folders without data, only the first few get a line.
+    Of a service's folders that hold no data, only the first few get a sentence.
     """
     others = Counter[str]()
     for one in places:

@@ -32,7 +32,7 @@ from straybit_faults.disk.conventions import Conventions
 
 
 def with_data_places(seen: SeenApplication, host: ComposeHost, disks: CopyDisks) -> SeenApplication:
-    """Find the folders and files in which an application keeps data, and add them to `seen`.
+    """Return the findings of `init`, plus the folders and files that hold the application's data.
 
     Raises BackendError.
     """

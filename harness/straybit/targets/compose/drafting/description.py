@@ -75,7 +75,7 @@ _FILES_PURPOSE = (
     "themselves. To leave a folder out: {exempt: [/app/cache]}"
 )
 _DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
-"""The commands whose work a driver does."""
+"""The description's commands that a store with a driver does not need."""
 
 
 @dataclass(frozen=True)
@@ -230,7 +230,7 @@ class DescriptionDraft:
         return services | {service for service in entries if not entries[service].command.error}
 
     def group_of(self, services: Iterable[str]) -> str | None:
-        """Return the smallest of the description's `groups` with all given services, or None."""
+        """Return the name of the description's smallest group with all given services, if any."""
         wanted = set(services)
         names = [name for name, members in self.groups.items() if wanted.issubset(members)]
         return min(names, key=lambda name: len(self.groups[name]), default=None)
@@ -260,7 +260,7 @@ class DescriptionDraft:
         return bool(seen.calls) and not has_probes and "traffic" not in self._taken
 
     def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
-        """Merge the drafted commands of services into one entry for their group, if all agree."""
+        """Replace the drafted commands of a group's services with one entry, if they are equal."""
         left = dict(entries)
         named = {}
         for name, members in sorted(self.groups.items(), key=lambda group: -len(group[1])):
@@ -455,7 +455,7 @@ def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
 
 
 def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
-    """Yield a commented-out section of a drafted description, for optional user commands."""
+    """Yield the YAML lines of a commented-out setting whose commands the user may fill in."""
     yield from comment(f"Optional, and left out: {_UNKNOWN.command.error}")
     yield f"# {key}:"
     for name in entries:

@@ -1,4 +1,4 @@
-"""Draft the tests of the disks of a cluster. This module does no I/O."""
+"""Draft the tests of bit rot and power failures. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class DiskTests(Family):
     """Drafts the tests of bit rot and of power failures."""
 
     def add_disk_faults(self, cluster: SeenCluster) -> None:
-        """Draft the tests of bit rot and power failure for a cluster, or note why it gets none."""
+        """Draft the tests of bit rot and power failure for a group of services, or note why not."""
         faults = "bit rot" if self._outline.is_tested_as_a_whole else "a power failure or bit rot"
         seen = self._seen
         holders = [node for node in seen.nodes_of(with_data(cluster)) if node in seen.holders]
@@ -62,7 +62,7 @@ class DiskTests(Family):
                 self._add_power_loss(cluster)
 
     def _is_application(self, cluster: SeenCluster) -> bool:
-        """Return whether the given services are all callers, with no workload data on disk."""
+        """Return whether some services are all callers, with no workload data on their disks."""
         seen = self._seen
         has_data = not set(seen.holders).isdisjoint(seen.nodes_of(cluster.services))
         return set(cluster.services) <= set(seen.checked_callers) and not has_data
@@ -71,7 +71,7 @@ class DiskTests(Family):
         return [path for name, path in self._seen.unmounted if service_of(name) in cluster.services]
 
     def _add_power_loss(self, cluster: SeenCluster) -> None:
-        """Draft the test of a power failure for a cluster.
+        """Draft the test of a power failure for a group of services, such as a store's nodes.
 
         All nodes with data fail together, since any one of them could hide the others' loss.
         """

@@ -24,7 +24,7 @@ _UNKNOWN = "straybit knows no store there"
 _NO_BACKUPS = "`backups` has no commands for it, and only you know how you take one"
 
 START_MARGIN = 2
-"""How many times its measured start an application gets to recover.
+"""The recovery budget as a multiple of the application's measured start time.
 
 A start after a crash has more to do, and another machine may be slower.
 """
@@ -70,7 +70,7 @@ class SuiteDraft:
             self._messages.add_write(cluster)
 
     def _add_for_others(self) -> None:
-        """Draft the tests for services that are neither in a known store nor peers of others."""
+        """Draft the tests for the services that belong to no known store or group of peers."""
         seen = self._seen
         in_clusters = {service for cluster in seen.clusters for service in cluster.services}
         if readers := sorted(self._description.services_with("read") - in_clusters):
@@ -98,7 +98,10 @@ class SuiteDraft:
 
     @property
     def recovery_budget_s(self) -> int:
-        """The recovery budget to draft: enough for the slowest store, and for a whole start."""
+        """The recovery budget in seconds that `init` writes for the drafted tests.
+
+        It is enough for the slowest store, and for a start of the whole application.
+        """
         clusters = self._seen.clusters
         budgets = [cluster.store.recovery_budget_s for cluster in clusters if cluster.store]
         failovers = filter(None, map(self._seen.failover_of, clusters))
@@ -108,9 +111,9 @@ class SuiteDraft:
 
     @property
     def gaps(self) -> list[str]:
-        """A sentence on each test that `init` did not draft, but that the user could make possible.
+        """A sentence on each test that `init` omits, but could draft after a change by the user.
 
-        That would take a change of the description or of the application.
+        That change may be one of the description or of the application.
         """
         return [line for line in self.omissions if line not in self._outline.inapplicable]
 
@@ -138,7 +141,7 @@ class SuiteDraft:
         return functions
 
     def _backups_comment(self) -> str:
-        """Return the drafted tests of backups, commented out until the user supplies commands."""
+        """Return the source of the drafted backup tests, as a comment for the user to enable."""
         if not (names := list(self._description.backups.subjects)):
             return ""
         described = list(self._seen.backed_up)
@@ -165,7 +168,10 @@ def _as_list(template: str, sentences: Sequence[str]) -> str:
 
 
 def _suffixes(subjects: Sequence[str]) -> list[str]:
-    """Return suffixes that make test names unique when one test is drafted for several subjects."""
+    """Return a suffix for each copy of a drafted test's name, from the services that it tests.
+
+    The suffixes are unique. A test that is drafted only once gets an empty one.
+    """
     if len(subjects) == 1:
         return [""]
     suffixes = ["_in_" + re.sub(r"\W+", "_", subject) for subject in subjects]

@@ -65,7 +65,7 @@ class DriverTryout:
         self._tried: dict[tuple[str, ...], _Result] = {}
         self._cleanup = ExitStack()
         self.shown: dict[str, bytes] = {}
-        """For each container, a newly written id that it has shown."""
+        """For each container, a newly written id that a read from it has returned."""
 
     def try_data(self, names: Collection[str], own: _Named | None = None) -> None:
         """Log in to a store with its driver, and write until each node shows some of the data.
@@ -85,7 +85,7 @@ class DriverTryout:
             self._tried[nodes] = tried, driven
 
     def try_cluster(self, names: Collection[str], own: _Named | None = None) -> TriedStore:
-        """Try a store's driver on its services, and return the settings with what was learned.
+        """Try a store's driver on its nodes; return the driver's settings and the findings.
 
         This waits until the nodes are healthy.
         """
@@ -198,10 +198,11 @@ class DriverTryout:
         return _first_port(texts)
 
     def _log_in(self, candidates: Sequence[_Named], timeout_s: float) -> _Result:
-        """Try driver settings until one logs in to a store; return it, or the clearest failure.
+        """Try several driver settings on a store; return the first whose login works.
 
-        Once a node has rejected a login, the others only get the usual time to start. A login may
-        still be created, but a server never gains a feature that its driver needs.
+        If none does, return the most informative failure. A starting server may still create its
+        accounts, so a rejected login is retried, but only for the usual time of a start. A feature
+        that the driver needs and the server lacks is not waited for.
         """
         results: list[_Result] = []
 
@@ -274,7 +275,7 @@ class DriverTryout:
     # -- data --------------------------------------------------------------------------------------
 
     def _write_and_read(self, driven: DrivenStore) -> str:
-        """Write to a store until its nodes show the data, and return what is wrong, or ""."""
+        """Write to a store until its nodes show the data; return why that failed, or else ""."""
         if objection := driven.why_unsafe():
             return objection
         shown = rehearsal_for(driven.new_store(), LIVE).show_values(START_TIMEOUT_S)
@@ -287,9 +288,10 @@ class DriverTryout:
 
 
 def _without_futile_logins(results: Sequence[_Result]) -> list[_Result]:
-    """Filter a driver's attempts to log in to a store, dropping those at an unsupported server.
+    """Drop the failed logins of a driver at ports whose server the driver does not support.
 
-    No other login would help at such a port. The attempts that report the lack of support stay.
+    No other login would help at such a port. The attempts whose error reports the lack of support
+    are kept.
     """
 
     def listener(tried: TriedStore) -> object:

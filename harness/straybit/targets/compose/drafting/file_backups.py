@@ -62,7 +62,7 @@ class FileBackup:
     def for_each_service(
         cls, seen: SeenApplication, places: Sequence[DataPlace]
     ) -> dict[str, FileBackup]:
-        """Return a generator of backup scripts for each service that has data in `places`."""
+        """Return an object that writes backup scripts for each service that has data to back up."""
         by_service = defaultdict(list)
         for place in places:
             by_service[place.service].append(place)

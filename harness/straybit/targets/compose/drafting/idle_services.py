@@ -1,4 +1,4 @@
-"""Find the services that a copy lacks, and that nothing else can miss."""
+"""Find the services that were left out of a copy, and whose absence cannot affect tests."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ _STORING = ("bind", "volume")
 
 
 def find_idle_services(copy: ApplicationCopy) -> Iterator[str]:
-    """Yield each service that a copy lacks, and whose absence cannot affect the tests.
+    """Yield each service that was left out of a copy, and whose absence cannot affect the tests.
 
-    Such a service has no data, no port, no caller and no callee, like an updater that only uses the
-    Docker socket. Raises EngineError.
+    Such a service has no data and no published port, and is linked to no other service. An example
+    is an updater that only uses the Docker socket. Raises EngineError.
     """
     model = copy.original.model
     linked = {name for link in find_links(model) for name in (link.caller, link.callee)}
@@ -30,9 +30,9 @@ def find_idle_services(copy: ApplicationCopy) -> Iterator[str]:
 
 
 def _is_reachable(service: Model) -> bool:
-    """Return whether a service can be reached from outside its own networks.
+    """Return whether a compose service can be reached from outside its Docker networks.
 
-    With a `network_mode`, any port that it listens on is that of the host or of a neighbour.
+    It can if it publishes a port, or shares the network of the host or of another container.
     """
     return bool(service.get("ports")) or service.get("network_mode", "none") != "none"
 

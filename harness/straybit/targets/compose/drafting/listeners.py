@@ -9,7 +9,7 @@ _LISTENER = re.compile(r"([\w-]+)\\?://[^,\s]*:(\d+)")  # Java may escape the co
 
 
 def ports_to_try(settings: Mapping[str, Sequence[str]]) -> list[dict[str, int]]:
-    """Return candidate ports for a store such as Kafka, whose nodes have several named listeners.
+    """Return the ports to try for a driver of a store with several named listeners, such as Kafka.
 
     For each listener that all nodes have, the result has the port of each service. `settings` has
     each service's lists of `NAME://HOST:PORT`, as Kafka writes them. The last list counts.

@@ -29,7 +29,7 @@ class MessageTests(Family):
     """Drafts the tests that flip a bit in an upload, a write, or a message between nodes."""
 
     def add_upload(self) -> None:
-        """Draft the test that an S3 server's MD5 check rejects an upload with a flipped bit."""
+        """Draft a test that flips a bit in an S3 upload, which the MD5 check must reject."""
         seen = self._seen
         service = seen.balancer or next(iter(seen.s3), None)
         if service is None:
@@ -49,7 +49,7 @@ class MessageTests(Family):
         self._outline.add(templates.MD5_TEST, SeenCluster((service,)), fault=fault)
 
     def add_message(self, cluster: SeenCluster) -> None:
-        """Draft a test that flips a bit in a message which a cluster's nodes send periodically."""
+        """Draft a test that flips a bit in a message which peer nodes send periodically."""
         flip = self._routine_flip(cluster, [FieldClass.CHECKSUM])
         check = cluster.store.message_check if cluster.store else CRC_CHECK
         if flip and check in self._description.checks:
@@ -67,9 +67,10 @@ class MessageTests(Family):
             )
 
     def _routine_flip(self, cluster: SeenCluster, classes: Sequence[FieldClass]) -> Flip | None:
-        """Choose a flip in a message that a cluster's nodes send periodically, or return None.
+        """Choose a flip for a drafted test, in a message that peer nodes send periodically.
 
-        `classes` are the kinds of field to aim at, such as checksums, in order of preference.
+        Return None if there is none. `classes` are the kinds of field to aim at, such as checksums,
+        in order of preference.
         """
         messages = self._seen.messages_within(cluster)
         survey = LinkSurvey(ports={}, names=NodeNames(self._seen.nodes, self._description.groups))

@@ -1,4 +1,4 @@
-"""The services that are no stores, and how they are connected to those."""
+"""The services that are not stores, and how they are connected to the stores."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Neighbours:
         return _has_link(self._attachment.used | self._attachment.bypassed, service, callees)
 
     def find_silent_servers(self) -> set[str]:
-        """Return the services that listen on a port, and have never called another service."""
+        """Return the services that listen on a port, and were never seen calling another one."""
         callers = {link.caller for link in self._attachment.used | self._attachment.bypassed}
         return {name for name in self.names if name not in callers and self.ports_of(name)}
 
@@ -71,13 +71,13 @@ class Neighbours:
         return {link for link in links if link.caller != TEST}
 
     def ports_of(self, service: str) -> list[int]:
-        """Return the first few ports on which a service listens."""
+        """Return the TCP ports on which a service listens, but only the lowest few."""
         sidecars = self._attachment.sidecars
         own = (sidecars.listening(one) for one in sidecars if one.service == service)
         return sorted(next(own, ()))[:MAX_PORTS]
 
     def lasting_ports(self, service: str) -> tuple[int, ...]:
-        """Return a service's listening ports that survive a restart, unlike random ones."""
+        """Return a service's listening ports whose numbers are fixed, not chosen at each start."""
         declared = ports_of(self.services.application.model["services"][service])
         listening = self.ports_of(service)
         return tuple(port for port in listening if port < FIRST_RANDOM_PORT or port in declared)

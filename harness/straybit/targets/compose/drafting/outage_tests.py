@@ -41,9 +41,9 @@ class OutageTests(Family):
     """Drafts the tests of kills, partitions, restarts and storms."""
 
     def add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
-        """Draft the tests that kill one node of a cluster, and that cut it off from the others.
+        """Draft a test that kills one node of a group of services, and one that cuts it off.
 
-        If the cluster can replace its leader, the latter is a test of that failover.
+        If the group can replace its leader, the latter is a test of that failover.
         """
         seen = self._seen
         victim = seen.nodes_of(with_data(cluster))[-1]
@@ -145,7 +145,7 @@ class OutageTests(Family):
             )
 
     def _can_overwrite(self, cluster: SeenCluster, *, has_outage: bool) -> bool:
-        """Return whether a cluster can be tested with overwrites and deletes during an outage.
+        """Return whether a drafted test can overwrite and delete a store's keys during a fault.
 
         If not, note the reason for the user.
         """
@@ -189,7 +189,7 @@ class OutageTests(Family):
             self._outline.add(templates.FULL_COPY_TEST, cluster, kind=kind, group=argument)
 
     def add_roll(self, cluster: SeenCluster) -> None:
-        """Draft a test of a rolling restart, unless the drafted reboot already covers it."""
+        """Draft a test of a rolling restart, unless the drafted test of a reboot covers it."""
         if self._is_restart_covered(cluster):
             return
         if reason := self._outline.why_unstoppable(cluster):
@@ -200,17 +200,18 @@ class OutageTests(Family):
         )
 
     def _is_restart_covered(self, cluster: SeenCluster) -> bool:
-        """Return whether a test of a rolling restart adds nothing to those of a reboot and a kill.
+        """Return whether `init` can omit a store's rolling restart, as other tests cover it.
 
-        A broker that shuts down cleanly tells its clients so, and some of them then never
-        reconnect. Only a restart shows that, because a reboot also starts those clients anew.
+        The tests of a reboot and a kill cover it for a single node, unless that is a broker. A
+        broker that shuts down cleanly tells its clients so, and some of them then never reconnect.
+        A reboot would hide that, because it also starts those clients anew.
         """
         is_alone = len(self._seen.nodes_of(cluster.services)) == 1
         has_broker_clients = Kind.SEND in self._kinds_of(cluster) and self._seen.checked_callers
         return self._outline.is_tested_as_a_whole and is_alone and not has_broker_clients
 
     def add_down_and_up(self, cluster: SeenCluster) -> None:
-        """Draft the test of `docker compose down` and `up` for some services and all they call.
+        """Draft a test of `docker compose down` and `up` on some services and those they call.
 
         The called services are included because a store also needs the data of a coordinator such
         as etcd.
@@ -230,7 +231,7 @@ class OutageTests(Family):
             self._outline.add(templates.DOWN_TEST, cluster, nodes=nodes)
 
     def add_storm(self, cluster: SeenCluster) -> None:
-        """Draft the test that runs a storm of random faults on a cluster."""
+        """Draft the test that runs a storm of random faults on a group of services."""
         nodes = self._description.group_of(cluster.services) or cluster.services
         self._outline.add(templates.STORM_TEST, cluster, nodes=json.dumps(nodes))
 

@@ -1,4 +1,4 @@
-"""The tests of a draft so far, and what their sources have in common. This module does no I/O."""
+"""The tests drafted so far, and the pieces of source that they share. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -34,33 +34,34 @@ class SuiteOutline:
     def add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
         """Add a test to the drafted suite, from a template of its source and the values to fill in.
 
-        If a template is used several times, the cluster and `part` tell the tests' names apart.
+        If a template is used several times, each test's name gets the name of its services, and
+        `part`.
         """
         subject = f"{self.name_of(cluster)} {part}".strip()
         self.uses[template].append((subject, values))
 
     def omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
-        """Record for the user why `init` drafts no test of some fault for a group of services."""
+        """Record why `init` drafts no test of a fault for some services, to tell the user later."""
         self.omissions.append(f"No test of {fault} for {self.name_of(cluster)}: {reason}.")
 
     def rule_out(self, sentence: str) -> None:
-        """Record for the user that `init` omits a test which could never fit this application."""
+        """Record a sentence for the user on a test that `init` omits since it could never apply."""
         self.omissions.append(sentence)
         self.inapplicable.append(sentence)
 
     def name_of(self, cluster: SeenCluster) -> str:
-        """Return a name for some services: that of their entry in `groups`, or else their own."""
+        """Return what drafted text calls some services: their group's name, or their own names."""
         return self.description.group_of(cluster.services) or ", ".join(cluster.services)
 
     def with_command(self, key: str, cluster: SeenCluster) -> list[str]:
-        """Return a store's services that have a driver or a command for a given operation.
+        """Return those of a store's services on which tests can do an operation such as `read`.
 
-        `key` names the operation as in the description, such as `read`.
+        That takes a driver, or a command in the description under `key`.
         """
         return sorted(self.description.services_with(key).intersection(cluster.services))
 
     def leader_source(self, cluster: SeenCluster) -> str:
-        """Return the Python expression by which a drafted test finds a cluster's leader, or ""."""
+        """Return the Python expression by which a drafted test finds a store's leader, or ""."""
         description = self.description
         if not self.with_command("leader", cluster):
             return ""
@@ -97,7 +98,7 @@ class SuiteOutline:
         )
 
     def why_unstoppable(self, cluster: SeenCluster) -> str:
-        """Return why one of a cluster's nodes must keep running, or an empty string."""
+        """Return why drafted tests must not stop one of the given services, or "" if they may."""
         return next(filter(None, map(self.seen.unkillable.get, cluster.services)), "")
 
     def names_source(self, names: Sequence[str]) -> str:
@@ -112,7 +113,7 @@ class SuiteOutline:
 
 
 class Family:
-    """The base class for generators that each add related tests to a drafted suite."""
+    """The base class of objects that each add related tests to the suite that `init` drafts."""
 
     def __init__(self, outline: SuiteOutline) -> None:
         self._outline = outline
@@ -121,7 +122,10 @@ class Family:
 
 
 def node_source(node: str, leader: str) -> str:
-    """Return the Python source for the node that a drafted test hits: the leader, or `node`."""
+    """Return the Python expression for the node that a drafted test applies its fault to.
+
+    That is the `leader` expression if there is one, or else the quoted name `node`.
+    """
     return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'
 
 

@@ -34,7 +34,7 @@ class PageChoice:
         self._client = neighbours.pages
         self._use = use
         self.writers: dict[str, str] = {}
-        """For a run in place, why each service gets no more GETs: one may have changed data."""
+        """In place, why each service gets no more GETs: an earlier one may have changed data."""
         self._with_logins: set[str] = set()
         """The services whose OpenAPI file has GETs that need a login."""
 
@@ -77,7 +77,7 @@ class PageChoice:
     # -- through a proxy ---------------------------------------------------------------------------
 
     def unreached_sites(self, proxy: str, pages: Collection[Page]) -> list[Site]:
-        """Return a reverse proxy's routes to the services that none of `pages` reaches."""
+        """Return a reverse proxy's routes to the services that no given web page is routed to."""
         reached = (self._client.site_of(proxy, page) for page in pages)
         services = {site.service for site in reached if site}
         first_sites = {site.service: site for site in reversed(self._sites_of(proxy))}
@@ -141,10 +141,10 @@ class PageChoice:
         is_way_in: bool,
         earlier: Collection[Visit] = (),
     ) -> list[Visit]:
-        """Choose among a service's web pages those that tests should request.
+        """Choose which of a service's web pages the drafted tests request as probes.
 
-        They are the front page, one with content, and those that cause a new kind of request to a
-        store.
+        They are the front page, one with content, and each that makes the service send a new kind
+        of request to a store.
         """
         chosen: list[Visit] = []
         refusals: list[Visit] = []

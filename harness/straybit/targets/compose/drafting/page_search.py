@@ -1,4 +1,4 @@
-"""Walk over the pages of a service, to find those that show whether the application works.
+"""Crawl the web pages of a service, to find those that show whether the application works.
 
 The search asks the application first, and guesses last:
 
@@ -46,14 +46,14 @@ OPENAPI_PATHS = (
 MAX_LINKED_PAGES = 15
 MAX_API_PAGES = 25
 MAX_WALK_S = 30.0
-"""How long a walk over a service's pages may ask for further ones."""
+"""How long a crawl of a service may go on requesting new pages."""
 PAGES_AT_ONCE = 5
-"""How many pages are visited in a batch.
+"""How many pages are requested in a batch.
 
-The requests of a page can be read only after a delay, which these pages share.
+The requests to stores that a page causes can only be read after a delay, which a batch shares.
 """
 TELLING_CHECKS = 3
-"""How often in a row a check must reach a store. Once may be luck, or fill a cache."""
+"""How many times in a row a probe must reach a store. Once may be luck, or fill a cache."""
 START_S = 20.0
 """How long the front page may fail, as it does while a service behind it is starting."""
 POLL_S = 0.25
@@ -97,7 +97,7 @@ class PageSearch:
     ) -> None:
         self.front = front
         self.api = ApiPages()
-        """The pages of the OpenAPI file, once the walk has found one."""
+        """The pages that the service's OpenAPI file lists, once the crawl has found that file."""
         self._client = client
         self._service = service
         self._site = client.site_of(service, front)
@@ -257,7 +257,10 @@ class PageSearch:
 
 
 def _beside(paths: Iterable[str], file: str) -> Iterator[str]:
-    """Yield the URL path of `file` in each parent folder of the given paths, outermost first."""
+    """Yield the URL paths at which to look for a file: one in each parent of the given paths.
+
+    The outermost parent comes first.
+    """
     for path in paths:
         folders = path.strip("/").split("/")[:-1]
         for depth in range(1, len(folders) + 1):

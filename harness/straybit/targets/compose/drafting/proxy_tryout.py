@@ -106,9 +106,10 @@ class ProxyTryout:
         )
 
     def _for_writes(self, ports: list[_Port]) -> list[_Port]:
-        """Return those ports of a store's balancers and poolers that are meant for writes.
+        """Return the ports of a store's balancers and poolers through which tests should write.
 
-        A port that only sometimes leads to the leader is for reads, unless nothing else writes.
+        A port that only sometimes accepts a write is taken to be for reads. It is only used if no
+        port always does, and no other service calls the store directly.
         """
         neighbours = self._neighbours
         reliable = [port for port in ports if not port.error]

@@ -1,4 +1,4 @@
-"""Find the published ports that speak S3, and keys that they accept."""
+"""Find the published ports that speak S3, and credentials that they accept."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ REQUEST_TIMEOUT_S = 10.0
 """The time limit for a request. The first through new proxies is slow on a busy machine."""
 MAX_REPLY_BYTES = 4_096
 _S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
-"""The reply of S3 to `GET /` without valid keys: an error, or the list of buckets."""
+"""The reply of S3 to `GET /` without valid credentials: an error, or the list of buckets."""
 _S3_HEADERS = {"Authorization": "AWS straybit:unsigned"}
 """The header by which a server with several APIs, such as OpenStack Swift, chooses S3."""
 _REGION = re.compile(rb"<Region>([\w.-]+)</Region>")

@@ -62,10 +62,10 @@ UNTRIED_BACKUP = SuggestedBackup(why_none="straybit has not reached it with a dr
 
 @dataclass(frozen=True)
 class TriedStore:
-    """The driver settings that `init` has tried on a store, and what it has learned.
+    """The driver settings that `init` has tried on a store, and its findings about that store.
 
-    `error` says why they do not work, if they do not. `is_rejected` means that the login was
-    refused.
+    `error` says why the settings do not work, if they do not. `is_rejected` means that the login
+    was refused.
     """
 
     settings: StoreSettings
@@ -82,7 +82,7 @@ class TriedStore:
     is_unsupported: bool = False
     """Whether a server needs something that the driver lacks."""
     why_no_copy_test: str = ""
-    """Why the store's running nodes allow no test of a full copy, if they do not."""
+    """Why no test can make one of the store's nodes resync all its data, if none can."""
     is_forming: bool = False
     """Whether a server has answered that its cluster is not ready."""
     survey: StoreSurvey | None = None
@@ -122,7 +122,7 @@ class TriedCaller:
 
     @property
     def is_checked(self) -> bool:
-        """Whether tests can tell that a service works, and not just that its container runs."""
+        """Whether a probe can show that a service works, and not just that its container runs."""
         return not self.is_optional and bool(self.requests or self.ports or self.has_healthcheck)
 
 
@@ -187,9 +187,9 @@ class SeenApplication:
     data_places: Sequence[DataPlace] = ()
     """The places where the copy keeps data, first those that `down` and `up` lose."""
     gaps: Sequence[str] = ()
-    """A sentence for each thing that the copy has lacked."""
+    """A sentence for each service or piece of data that the copy lacks."""
     idle_services: Sequence[str] = ()
-    """The services that the copy has lacked, and that nothing else can miss."""
+    """The services that were left out of the copy, and whose absence cannot affect tests."""
     risks: Sequence[str] = ()
     """Those of the `gaps` that are defects of the application."""
     written_images: Mapping[str, str] = field(default_factory=dict)
@@ -211,10 +211,10 @@ class SeenApplication:
 
     @cached_property
     def clusters(self) -> list[SeenCluster]:
-        """The groups of services that work as one: each known store, and each other set of peers.
+        """The groups of services that `init` drafts tests for: known stores, and other peers.
 
-        The largest come first. Those in which another store elects its leader, such as etcd, come
-        last.
+        The largest come first. A coordinator such as etcd, through which another store elects its
+        leader, comes last.
         """
         taken = {self.balancer, *(name for cluster in self.known for name in cluster.services)}
         calls = (call for call in self.calls if taken.isdisjoint(call))
@@ -225,10 +225,11 @@ class SeenApplication:
         return sorted(by_size, key=self.is_coordinator)
 
     def _are_peers(self, caller: str, callee: str) -> bool:
-        """Return whether a service and one that it calls are peers, such as two nodes of one store.
+        """Return whether a service and one that it calls are peers, like two nodes of one store.
 
-        Peers call each other, or have the same image and serve alike. A worker often has the image
-        of its API, but it does not serve the same.
+        Peers call each other. Services with the same image are peers too if they listen on the same
+        port, or if both listen and their link is not HTTP. The image alone is not enough, since a
+        worker often has that of its API.
         """
         if (callee, caller) in self.calls:
             return True
@@ -255,15 +256,18 @@ class SeenApplication:
 
     @property
     def checked_callers(self) -> list[str]:
-        """The callers whose recovery tests can verify, with probes from the user or from `init`."""
+        """The callers that have a probe, so that tests can tell whether they have recovered.
+
+        The probe may come from the user's description or from `init`.
+        """
         own = (name for name, one in self.description.callers.items() if not one.optional)
         return [*own, *(name for name, one in self.callers.items() if one.is_checked)]
 
     @property
     def with_lasting_files(self) -> set[str]:
-        """The services that have a volume, or a mounted folder with data that survives a restart.
+        """The services that have a volume, or data that survives `docker compose down`.
 
-        That includes a folder to which they may only write later.
+        A volume also counts if its service has not written to it yet.
         """
         places = (place.service for place in self.data_places if place.survives)
         return {*self.with_volumes, *places}
@@ -286,7 +290,7 @@ class SeenApplication:
         return next((one for one in self.stores if one.settings.nodes[0] in cluster.services), None)
 
     def failover_of(self, cluster: SeenCluster) -> FailoverMode | None:
-        """Return how a store's cluster is meant to replace a failed leader, or None if unknown.
+        """Return how a store is meant to replace a failed leader, or None if that is unknown.
 
         It is unknown if the store's driver has failed.
         """
@@ -336,7 +340,7 @@ class SeenApplication:
         return [message for message in self.messages if services >= set(link_ends(message.link))]
 
     def only_gossips(self, cluster: SeenCluster) -> bool:
-        """Return whether a cluster's nodes keep sending each other UDP datagrams, but no TCP."""
+        """Return whether a group of nodes keep sending each other UDP datagrams, but no TCP."""
         messages = self.messages_within(cluster)
         times_on_tcp = [message.at for message in messages if message.udp_port is None]
         has_datagrams = len(times_on_tcp) < len(messages)

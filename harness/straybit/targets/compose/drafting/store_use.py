@@ -63,7 +63,7 @@ class StoreUse:
         return [store for store, way in self._ways.items() if self._neighbours.may_call(name, way)]
 
     def behind(self, name: str) -> list[str]:
-        """Return a caller, and the other callers to which it may forward a request."""
+        """Return a given caller, and all other callers to which it may forward a request."""
         reached = [name]
         for one in reached:
             callees = self._neighbours.callees_of(one)
@@ -73,9 +73,9 @@ class StoreUse:
     def _common(
         self, name: str, store: str, periods: Sequence[Period], *, is_own: bool
     ) -> set[str]:
-        """Return the kinds of request, such as reads, that a service sent a store in all periods.
+        """Return the kinds of request, such as reads, that a service keeps sending to a store.
 
-        `periods` are spans of time. Only requests that succeeded count.
+        A kind only counts if it succeeded in each of the given spans of time, `periods`.
         """
         traffic = self._traffic
         log, caller = traffic.read(), traffic.node_of(name)
@@ -91,9 +91,10 @@ class StoreUse:
     def watch(self, say: Callable[[str], None], *, silent: Collection[str]) -> None:
         """Find the kinds of request that services send to their stores without being probed.
 
-        This watches for two periods, and keeps the kinds that succeed in both. The second ends
-        early once it has had all kinds of the first, and no service may still be connecting. A
-        client library pings by itself, so a ping only counts if a probe has caused it.
+        This watches the traffic for two equal spans of time, and keeps the kinds that succeed in
+        both. The second span ends early once it has had all kinds of the first, and no service may
+        still be connecting. A client library pings by itself, so a ping only counts if a probe has
+        caused it.
         """
         self._kinds.clear()
         names = list(filter(self._stores_of, self._names))
@@ -126,7 +127,10 @@ class StoreUse:
         }
 
     def _may_be_late(self, name: str) -> bool:
-        """Return whether a service may yet call its store, as it is starting or reconnecting."""
+        """Return whether `init` should wait longer for a service's first requests to its store.
+
+        It should if the service may still be starting or reconnecting.
+        """
         is_idle_worker = self.unchecked_stores(name) and not self._neighbours.ports_of(name)
         return bool(is_idle_worker) or self.has_lost_store(name)
 
@@ -148,8 +152,8 @@ class StoreUse:
     def add_causes(self, name: str, periods: Sequence[Period], *, is_own: bool = False) -> bool:
         """Record the kinds of request, such as reads, that a probe made a service send to stores.
 
-        Only kinds count that were seen in all the probe's `periods`. Return whether any of them was
-        new.
+        A kind only counts if it was seen on each run of the probe; `periods` are the times of those
+        runs. Return whether any kind was new.
         """
         if not self._ways:
             return False
@@ -167,15 +171,15 @@ class StoreUse:
         return self._kinds[name, store] <= {SUBSCRIBE, ANY}
 
     def has_unreached_store(self, name: str) -> bool:
-        """Return whether a service, or one that it calls, has a store that no probe exercises."""
+        """Return whether a service, or one that it calls, uses a store that no probe reaches."""
         pairs = ((other, store) for other in self.behind(name) for store in self._stores_of(other))
         return any(self._is_unreached(*pair) for pair in pairs)
 
     def can_see_writes(self, name: str) -> bool:
-        """Return whether straybit would notice if a GET to a service wrote to the user's store.
+        """Return whether `init` could notice that a GET makes a service write to its store.
 
-        Only then are its web pages tried in place. Among the requests of a busy service, those that
-        a GET has caused cannot be told apart.
+        Only then are the service's web pages tried on the user's own containers. If it sends
+        requests all the time, those that a GET has caused cannot be told from the others.
         """
         return self.has_unreached_store(name) and self._busy.isdisjoint(self.behind(name))
 
@@ -219,5 +223,5 @@ class StoreUse:
         return requests
 
     def unchecked_stores(self, name: str) -> tuple[str, ...]:
-        """Return the stores that a service seems to use, but that no probe has made it call."""
+        """Return the stores that a service seems to use, but was never seen sending requests to."""
         return tuple(store for store in self._stores_of(name) if not self._kinds[name, store])

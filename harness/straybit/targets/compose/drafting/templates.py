@@ -252,8 +252,8 @@ ORDER = (
 )
 """The templates in the order of the drafted tests: the application's, then its stores'.
 
-Within each part, the quickest tests and those that fail most often come first.
-A cluster that fails one of the last three may stay damaged.
+Within each part, the quickest tests and those that fail most often come first. The last three may
+leave the services damaged if they fail.
 """
 FAULTS = (
     "BitFlip",

@@ -1,4 +1,4 @@
-"""Try the commands of known stores before they go into a description, and the user's own."""
+"""Try the usual commands of known stores, and the user's own, before drafting a description."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from straybit.targets.compose.drafting.seen import SeenCluster, TriedCommand
 from straybit.targets.compose.system.data_commands import CommandConnection
 
 Errors = dict[str, str]
-"""Why something has failed, by container."""
+"""The error of a command in each container where it has failed."""
 
 
 class CommandTryout:
@@ -50,7 +50,10 @@ class CommandTryout:
         """For each container, a newly written id that its `read` has printed."""
 
     def results(self) -> dict[str, dict[str, TriedCommand]]:
-        """Return the shell commands that `init` has tried, with any errors, by kind and service."""
+        """Return the shell commands that `init` has tried, by setting (like `read`) and service.
+
+        Each comes with its error, if it has failed.
+        """
         results: dict[str, dict[str, TriedCommand]] = {}
         for key, errors in self._errors.items():
             by_service = results[key] = {}
@@ -94,7 +97,7 @@ class CommandTryout:
 
     @property
     def has_traffic(self) -> bool:
-        """Whether there is any `traffic` command that can exercise the application."""
+        """Whether the description has a `traffic` command that `init` can run."""
         return bool(self._runnable("traffic"))
 
     def send_traffic(self) -> None:
@@ -103,7 +106,10 @@ class CommandTryout:
         self._errors["traffic"] = self._on_each(partial(self._run, "traffic"), commands)
 
     def try_cluster(self, cluster: SeenCluster) -> None:
-        """Try the `healthy` and `state` commands on a store's nodes, once their number is known."""
+        """Try the usual `healthy` and `state` commands on the nodes of a known store.
+
+        These commands may depend on the number of nodes, which is only known now.
+        """
         names = [name for name in self._nodes if service_of(name) in cluster.services]
         roles = [self._nodes[name].match.role for name in names]
         keepers = sum(bool(role.files) for role in roles)
@@ -151,7 +157,7 @@ class CommandTryout:
 
 
 def _retry(attempt: Callable[[], Errors]) -> Errors:
-    """Retry some shell commands until none fails or time is up, and return the last errors."""
+    """Repeat an attempt to run commands until it has no errors or time is up; return its errors."""
     errors: Errors = {}
 
     def run() -> Iterable[str]:

@@ -191,7 +191,7 @@ class _Watch:
             return replace(self._look(), start_s=start_s)
 
     def _await_start(self) -> float:
-        """Wait until the servers of a copy listen, and return how long its start has taken."""
+        """Wait until a copy's servers listen on their ports; return the seconds its start took."""
         services = self._services
         if services.copy is None:
             return 0.0
@@ -267,8 +267,8 @@ class _Watch:
     def _with_data(self, seen: SeenApplication) -> SeenApplication:
         """Add to the findings of `init` where the data is kept, and which folders lack a volume.
 
-        The search for data replaces no container of a store, so the stores' folders are listed in
-        parallel.
+        The stores' folders are listed in the background, which is safe since the search for other
+        data replaces no store's container.
         """
         services = self._services
         stores = sorted(filter(services.known_store, services.names))
@@ -311,9 +311,9 @@ class _Watch:
             self._say("Running your own `traffic`, to see its messages.")
 
     def _watch_traffic(self, *, since: float) -> None:
-        """Run the `traffic` commands, and let the proxies record all links for a few seconds.
+        """Run the `traffic` commands, and wait until the proxies have recorded enough traffic.
 
-        They have recorded since attaching, so the time that `init` has spent on trying other
+        The proxies have recorded since attaching, so the time that `init` has spent on trying other
         commands counts, too.
         """
         nodes = Counter(
@@ -350,7 +350,8 @@ class _Watch:
     def _await_stores(self) -> None:
         """Write with each store's driver until all its nodes show the new data.
 
-        Nodes must have found each other before their traffic shows which of them belong together.
+        This makes sure that the nodes have connected to each other. Only then does their traffic
+        show which of them form one store.
         """
         by_kind = defaultdict(list)
         for service in driven_services(self._matches, self._matches) if self._drafts_stores else ():
@@ -425,7 +426,10 @@ class _Watch:
         return tried
 
     def _find_s3(self) -> dict[str, S3Settings]:
-        """Return the services that answer like S3, or only their load balancer if there is one."""
+        """Return the S3 settings of each service that answers requests as an S3 server does.
+
+        If a load balancer is in front of those services, return only that one.
+        """
         ask_quietly = partial(self._ask_ports, lambda _: None)
         if any(match.store.s3_keys is not None for match in self._matches.values()):
             LIVE.wait_until(lambda: bool(ask_quietly()), START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)

@@ -1,1 +1,1 @@
-"""What trials learn from the nodes: their logs, their state and their messages."""
+"""Evidence from the nodes' logs, state and messages, and the advice that follows from it."""

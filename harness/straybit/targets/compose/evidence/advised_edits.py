@@ -1,4 +1,4 @@
-"""Remember that a test has advised a change, so that its run says how to keep the data."""
+"""Remember the changes that tests have advised, so that the run says how to save data first."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from straybit.targets.compose.evidence.volume_remedy import suggest_volumes
 
 
 class AdvisedEdits:
-    """Tracks the fixes that straybit has advised, and which of the user's data they would lose.
+    """Tracks the fixes that straybit has advised, and what data of the user they would lose.
 
     Applying a fix replaces containers, even if it only changes the application's code.
     """
@@ -49,7 +49,7 @@ class AdvisedEdits:
     def suggest_volumes(
         self, folders: Sequence[ServiceFolder], *, hosts: Collection[str] = ()
     ) -> Remedy:
-        """Return advice to put folders in volumes; note that their files need saving first."""
+        """Return advice to put data folders in volumes, and remember to save their files first."""
         self.note()
         remedy = suggest_volumes(folders, self.original, hosts=hosts)
         carried = (step for step in remedy.steps if isinstance(step, CarryFolder))

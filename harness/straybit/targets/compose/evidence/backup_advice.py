@@ -21,7 +21,7 @@ from straybit.targets.compose.evidence.own_data_advice import explain_places, su
 from straybit.targets.compose.evidence.volume_remedy import SuggestVolumes
 
 _FindFacts = Callable[[Sequence[str]], BackupFacts | None]
-"""A function that returns the backup facts of the software on some nodes."""
+"""A function that returns what straybit knows about backups of the store on some nodes."""
 
 
 def explain_restore(
@@ -75,7 +75,7 @@ def _mixes_moments(restore: Restore, find_facts: _FindFacts, *, is_only_possible
 def _diagnose_backup(
     history: TrialHistory, backup: BackupRecord, find_facts: _FindFacts
 ) -> Iterator[Cause]:
-    """Yield the flaws of a backup that restoring it has shown, the most certain first."""
+    """Yield what a test of a restore has shown to be wrong with the backup, the surest first."""
     restores = find_restores(history)
     stores = [one for one in restores if not one.log.layout.is_application]
     has_any_write = any(restore.log.restored for restore in restores)
@@ -138,7 +138,7 @@ def _diagnose_omission(check: OwnDataCheck, harms: Sequence[DatasetHarm]) -> Cau
 def _guess(
     history: TrialHistory, restores: Sequence[Restore], find_facts: _FindFacts
 ) -> Iterator[Advice]:
-    """Yield guesses at why the test of a restore has failed, though the user's own data is back."""
+    """Yield possible causes of a failed restore that did bring back the application's own data."""
     for restore in restores:
         layout = restore.log.layout
         if layout.is_application and (restore.has_left_out_all or restore.age_s):

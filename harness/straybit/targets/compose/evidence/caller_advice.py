@@ -64,7 +64,7 @@ def _was_unsubscribed(history: TrialHistory, caller: str) -> bool:
 
 
 def _was_starting(history: TrialHistory, caller: str) -> bool:
-    """Return whether a caller that a fault has restarted was still starting, and never came up."""
+    """Return whether a caller was restarted by a fault, and then never finished starting."""
     outages = (period for period in history.periods if period.is_outage)
     was_restarted = any(caller in map(short_name, period.services) for period in outages)
     has_exited = any(exit.service == caller for exit in history.exits)

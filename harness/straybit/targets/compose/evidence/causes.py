@@ -1,4 +1,4 @@
-"""Name the causes of some harm in one known store, as far as its survey shows them. No I/O."""
+"""Name the causes of harm in one known store, as far as its settings show them. No I/O."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class StoreCase:
     rejecting: Sequence[str] = ()
     """The dead nodes that a restart policy keeps starting on damaged files."""
     has_refused_rot: bool = False
-    """Whether a node has noticed bit rot, and has returned none of it."""
+    """Whether a node has noticed bit rot, and has returned none of the damaged data."""
     name: str = ""
 
     def explain(self, risks: Sequence[Risk]) -> list[Advice]:
@@ -64,7 +64,7 @@ class StoreCase:
     def _find_causes(
         self, risks: Sequence[Risk], assessments: Sequence[Assessment]
     ) -> tuple[list[Cause], list[Risk]]:
-        """Return the likely causes of a trial's harm in a store, and the unexplained harm."""
+        """Return likely causes of a trial's harm in a store, and the kinds of harm without one."""
         causes = []
         left = list(risks)
         rivals = [one for one in self.handovers or () if one.overlap_s is not None]

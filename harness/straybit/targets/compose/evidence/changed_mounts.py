@@ -19,10 +19,10 @@ _OF_MISSING_VOLUMES = (CauseKind.DATA_IN_NO_VOLUME, CauseKind.DATA_LEFT_BEHIND)
 def blame_changed_mounts(
     advice: Iterable[Advice], history: TrialHistory, next_up: NextUp
 ) -> list[Advice]:
-    """Return a trial's advice, plus a likely cause for each mount that lost data in an update.
+    """Return a trial's advice, plus a cause for each mount that lost data by being changed.
 
-    Those are the mounts that the update has changed. Advice to add a volume is dropped where the
-    files already had one.
+    Those are the mounts that the next `docker compose up` changes. Advice to add a volume is
+    dropped where the files already had one.
     """
     parts = list(advice)
     losses = list(_list_losses(history, parts))

@@ -1,4 +1,4 @@
-"""Advice for a fault whose rejection no pattern of `checks` has matched; pure."""
+"""Suggest a pattern for `checks` when a node's log line about a fault has matched none. No I/O."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from straybit.quoting.complaints import SERVICE_LOGS, Complaint, mentions_damage
 from straybit.quoting.excerpts import remove_colours, whole_words
 
 DISK_CHECK = "disk-checksum"
-"""The name to suggest for the check of a file."""
+"""The name to suggest for a check that detects damage in a file."""
 MESSAGE_CHECK = "message-checksum"
 MAX_LINES_SHOWN = 8
 MAX_LINES_SUGGESTED = 3
@@ -52,9 +52,10 @@ def suggest_pattern(
     *,
     max_lines: int = MAX_LINES_SUGGESTED,
 ) -> list[str]:
-    """Return advice that quotes a node's new log lines, and suggests a pattern for `checks`.
+    """Return advice that quotes a node's new log lines after a fault, and suggests a regex.
 
-    Return an empty list if no line is new.
+    The regex is for the description's `checks`, so that such a line counts as a detection. Return
+    an empty list if no line is new.
     """
     known = set(map(_candidates_in, before)) if after else set()
     new_lines = []
@@ -90,7 +91,10 @@ def _likelihood(line: str) -> tuple[bool, bool, bool]:
 
 
 def _candidates_in(line: str) -> tuple[str, ...]:
-    """Return parts of a log line to suggest as its regex: phrases, and names like `BadDigest`."""
+    """Return the parts of a log line that could serve as a regex to recognise such lines.
+
+    Those are its phrases, and error names like `BadDigest`.
+    """
     plain = _without_codes(line)
     words = re.findall(r"\w+", plain) if names_a_check(plain) else []
     return (*phrases_in(line), *filter(names_a_check, words))

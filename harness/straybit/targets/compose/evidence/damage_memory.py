@@ -39,7 +39,7 @@ _DECODER = msgspec.json.Decoder(_LeftDamage)
 
 
 def remember_damage(services: ComposeServices) -> None:
-    """Save how each container's `state` output differs from normal, so that later runs know it."""
+    """Save the damage in each container's `state` output, so that later runs can recognise it."""
     for name, baseline in services.baseline_states.items():
         try:
             lines = _digests(services.read_state(name))

@@ -1,4 +1,4 @@
-"""Look at the containers that have not come back, for what may have held them up."""
+"""Find what may have kept containers from recovering after a fault."""
 
 from __future__ import annotations
 

@@ -16,7 +16,7 @@ MAX_SEPARATE = 4
 def choose_paths(
     layer: Layer, *, mounts: Collection[str], code_folder: str, is_folder: Callable[[str], bool]
 ) -> list[str]:
-    """Choose a few paths to save that cover all that a container has written outside its mounts.
+    """Choose a few paths to archive, to save all that a container has written outside its mounts.
 
     A whole folder is safer than its files, since more may appear in it before it is saved. But an
     archive of a folder also has what is mounted below it, and the files of the image. Putting those

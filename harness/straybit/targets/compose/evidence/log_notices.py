@@ -31,7 +31,7 @@ class LogNotices:
         self._baseline = KnownComplaints()
 
     def learn(self, *, must_be_quiet: bool = False) -> bool:
-        """Read the logs of a baseline run, and return whether they have a new kind of complaint.
+        """Learn the usual complaints from a baseline run's logs; return whether any was new.
 
         Raises TargetError if a line logged without a fault would make any flip seem detected.
         """
@@ -57,7 +57,11 @@ class LogNotices:
         return rejections + [_as_notice(complaint, complaint.service) for complaint in complaints]
 
     def _read(self) -> tuple[list[Notice], list[Complaint]]:
-        """Return the new log lines that match a check, and complaints unseen in baseline runs."""
+        """Read the services' new log lines; return the detections by checks, and complaints.
+
+        A detection is a line that matches a pattern in the description's `checks`. Complaints that
+        baseline runs had too are left out.
+        """
         rejections = []
         complaints = []
         for service, logged_at, line in self._services.unread_logs.take(self._services.names):

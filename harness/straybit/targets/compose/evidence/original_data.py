@@ -59,7 +59,7 @@ class OriginalContainer:
         return bool(self.store and self.store.names_data_after_host and not self.keeps_host_name)
 
     def record(self, *, is_in_memory: bool) -> UserContainer:
-        """Return the facts about a user's container that the instructions to save its data need."""
+        """Return a record of a user's container, from which the steps to save its data are made."""
         return UserContainer(
             service=self.service,
             name=self.name,

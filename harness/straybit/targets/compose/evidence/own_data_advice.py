@@ -1,4 +1,4 @@
-"""Explain harm to the user's own data by weak tables or keys. This module does no I/O."""
+"""Explain harm to own data by tables or keys that are not durable. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _LOSSES_OF_A_NODE = frozenset({"EmptyDisk", "Retire"})
 
 
 class OwnDataAdvice:
-    """Explains lost own data in a store by weak tables or keys, such as an unlogged table."""
+    """Explains a store's loss of own data by tables or keys that are not durable.
+
+    An example is an unlogged table.
+    """
 
     def __init__(
         self, findings: TrialFindings, survey: StoreSurvey | None, risks: Sequence[Risk]
@@ -51,7 +54,10 @@ class OwnDataAdvice:
         return harm.dataset.volatility if harm.risk is Risk.LOST_OLD_DATA else ""
 
     def explains(self, risk: Risk) -> bool:
-        """Return whether a kind of harm has only hit tables or keys with a known weakness."""
+        """Return whether one kind of harm in a trial has only hit data that is not durable.
+
+        An example of such data is an unlogged table.
+        """
         findings = self._findings
         others = [data for data in findings.data if not isinstance(data, OwnDataFindings)]
         is_elsewhere = any(risk in data.find_risks() for data in others)
@@ -61,7 +67,10 @@ class OwnDataAdvice:
         return bool(harms) and all(map(self._flaw_behind, harms)) and not is_elsewhere
 
     def find_causes(self, store: KnownStore, services: Sequence[str]) -> Iterator[Cause]:
-        """Yield a likely cause of lost data for each weakness, such as an unlogged table."""
+        """Yield a likely cause for each reason why lost tables or keys were not durable.
+
+        An example is that a table is unlogged.
+        """
         by_flaw = defaultdict(list)
         for harm in filter(self._flaw_behind, self._harms):
             by_flaw[self._flaw_behind(harm)].append(harm.dataset)
@@ -106,9 +115,9 @@ def _explain_abandoned(check: OwnDataCheck) -> Iterator[Cause]:
 
 
 def _suggest_acceptance(history: TrialHistory) -> Iterator[str]:
-    """Yield the line that the user can add to the description to accept an update's data changes.
+    """Yield advice on the description's setting that accepts the data changes of a new version.
 
-    The line also has the names of the gaps, so that one edit is enough.
+    The suggested setting also names the gaps that are already accepted, so that one edit is enough.
     """
     checks = history.own_data
     names = [name for check in checks if check.update for name in check.update.accepted]
@@ -125,9 +134,10 @@ def suggest_exemption(harms: Sequence[DatasetHarm], check: OwnDataCheck) -> Iter
 
 
 def has_other_harm(findings: TrialFindings, risk: Risk) -> bool:
-    """Return whether a trial has a kind of harm outside the application's files and SQLite files.
+    """Return whether some of a trial's harm of a given kind cannot be blamed on the application.
 
-    Harm in tables that the application empties at its start does not count either.
+    The application is to blame for harm to its files and SQLite databases, and to tables that it
+    empties at its start.
     """
     checks = {check.store: check for check in findings.history.own_data}
     harms = [harm for harm in OwnDataFindings(findings.history).proven if harm.risk is risk]
@@ -174,7 +184,7 @@ def explain_places(
 
 
 def _path_of(dataset: Dataset) -> str:
-    """Return the container path of some data: its folder, or for a table, its SQLite file."""
+    """Return the path of a data folder in its container, or of the SQLite file that has a table."""
     return dataset.name.rpartition(":")[0] if dataset.kind == "table" else dataset.name
 
 

@@ -16,7 +16,7 @@ TELLING_REPEATS = 3
 
 
 def lines_since(services: ComposeServices, name: str, since: float) -> list[str]:
-    """Return what a container has logged after a monotonic time. Raises BackendError."""
+    """Return a container's log lines since a time on the monotonic clock. Raises BackendError."""
     return [line for at, line in services.log(name) if services.clock.from_unix(at) >= since]
 
 

@@ -147,7 +147,10 @@ def _explain_store(
     software: _Software,
     upstreams: Mapping[str, Sequence[str]],
 ) -> Iterator[Advice]:
-    """Explain a trial's harm by the known weaknesses of the store that has shown it, if any."""
+    """Yield advice that explains a trial's harm by the known weaknesses of the store to blame.
+
+    Yield nothing if no single known store is to blame.
+    """
     history = findings.history
     if (store := _find_suspect(findings, risks, software, upstreams)) is None:
         return
@@ -196,10 +199,10 @@ def _backup_facts(software: _Software, nodes: Sequence[str]) -> BackupFacts | No
 
 
 def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[Cause]:
-    """Return the likely causes of harm that straybit noticed while applying a trial's faults.
+    """Return the likely causes of harm that a trial's faults recorded when they were applied.
 
-    Those that concern only `excluded` services are left out. What a fault has seen of the set-up is
-    better evidence than a store's usual weakness.
+    Causes that concern only `excluded` services are left out. Such a cause was observed in the
+    user's set-up, so it is better evidence than a weakness that the store is merely known for.
     """
     diagnoses = []
     for period in history.periods:
@@ -211,10 +214,10 @@ def _diagnoses_in(history: TrialHistory, *, excluded: Collection[str]) -> list[C
 
 
 def _risks_by_store(findings: TrialFindings, risks: Sequence[Risk]) -> dict[str, list[Risk]]:
-    """Group the kinds of harm in a trial, such as lost data, by the store in which they showed.
+    """Group the kinds of harm in a trial, such as lost data, by the name of the harmed store.
 
-    The store's name is empty if it is the only one, and for harm that no store of a workload has
-    shown.
+    The name is empty if the application has only one store, and for harm that no workload has seen
+    in a store.
     """
     by_store = defaultdict(list)
     for risk in risks:
@@ -247,10 +250,9 @@ def _find_suspect(
 def _stopped_upstreams(
     findings: TrialFindings, risks: Sequence[Risk], upstreams: Mapping[str, Sequence[str]]
 ) -> set[str]:
-    """Return the services that a fault has stopped, among those behind harmed S3 endpoints.
+    """Return the services that a fault has stopped behind an S3 endpoint whose objects were harmed.
 
-    An endpoint is harmed if its objects are. A reboot also stops the balancer and the application,
-    which keep none of the objects.
+    A reboot also stops the balancer and the application, but those keep none of the objects.
     """
     of_data = DATA_RISKS.intersection(risks)
     endpoints = {node for risk in of_data for node in nodes_behind(findings, risk)}

@@ -62,7 +62,10 @@ def endpoint_of(services: ComposeServices, service: str, settings: S3Settings) -
 def remove_bucket(
     endpoints: S3Endpoints, say: Callable[[str], None], may_keep_data: Callable[[], bool]
 ) -> None:
-    """Remove straybit's S3 bucket; if some of it stays and the data may last, tell the user."""
+    """Remove straybit's S3 bucket at the end of a run, and tell the user what is left of it.
+
+    Leftovers are only reported if the application's data may outlast the run.
+    """
     if not endpoints.by_service:
         return
     say(f"Removing the bucket {endpoints.bucket}.")

@@ -13,7 +13,7 @@ def describe_failed_start(name: str) -> str:
 
 
 def explain_failed_start(name: str, failure: str) -> Defect:
-    """Return the finding that a container fails to start on its own existing data, with advice.
+    """Return the reported defect that a container cannot start on its existing data, with advice.
 
     `failure` says how the container's copy has exited, with its log.
     """

@@ -21,7 +21,8 @@ from straybit.targets.compose.containers.services import ComposeServices
 class ExpectedLines:
     """How strictly the output of the user's `state` commands must match that of baseline runs.
 
-    That depends on the traffic so far. A line that no baseline run printed is always wrong.
+    That depends on how the user's `traffic` has run so far. An output line that no baseline run
+    printed is always wrong.
     """
 
     all_in_time: bool
@@ -46,17 +47,17 @@ class StateReader:
         return time.monotonic() - self._read_at
 
     def invalidate(self) -> None:
-        """Mark the last reading of the application's state as out of date."""
+        """Mark the cached output of the user's `state` commands as out of date."""
         self._read_at = -math.inf
 
     def read(self, expected: ExpectedLines) -> State:
-        """Run the user's `state` commands; cache and return how the output differs from normal."""
+        """Return and cache how the user's `state` output now differs from baseline runs."""
         self.latest = self.sample(expected)
         self._read_at = time.monotonic()
         return self.latest
 
     def sample(self, expected: ExpectedLines) -> State:
-        """Run the user's `state` commands, and return how their output differs from normal.
+        """Run the user's `state` commands; return how the output differs from baseline runs.
 
         This is thread-safe.
         """

@@ -18,7 +18,7 @@ from straybit_faults.receipt import Receipt
 
 MAX_MESSAGES = 20_000
 MAX_BYTES = 64 * 2**20
-"""The limits of the recording. Beyond them, the oldest messages are forgotten."""
+"""The most bytes of recorded messages. Beyond that, the oldest messages are forgotten."""
 
 
 class LinkTracer:
@@ -55,15 +55,15 @@ class LinkTracer:
         return sorted(recent, key=lambda message: message.at)
 
     def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterator[SentOn]:
-        """Yield proof for each flip whose receiver has forwarded the corrupted value."""
+        """Yield evidence of each flip whose corrupted value was passed on to a third node."""
         messages = self.messages()
         return filter(None, (trace(receipt, messages) for receipt in receipts))
 
 
 def trace(receipt: Receipt, messages: Sequence[CapturedMessage]) -> SentOn | None:
-    """Return proof that the receiver of a flipped message has forwarded it to a third node.
+    """Return a recorded message's proof that a node passed on a value corrupted by a flip.
 
-    That is a later message with the corrupted value.
+    The proof is a later message with that value to a third node. Return None if there is none.
 
     A message back to the sender proves nothing, because an error may quote what it rejects.
     """

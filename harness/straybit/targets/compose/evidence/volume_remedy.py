@@ -31,7 +31,10 @@ def suggest_volumes(
     *,
     hosts: Collection[str] = (),
 ) -> Remedy:
-    """Return the advice to give folders a volume, and the services in `hosts` a fixed host name."""
+    """Return advice on editing the compose file so that the given data folders get volumes.
+
+    The services in `hosts` also get a fixed host name.
+    """
     volumes = _plan([one for one in folders if one.path != ROOT], original)
     host_names = [_keep_host_name(service, original) for service in hosts]
     changes: list[NamedVolume | HostName] = [*volumes, *host_names]

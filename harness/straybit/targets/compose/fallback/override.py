@@ -37,7 +37,7 @@ API = 8474
 FRONT = 61_001
 """The first port in a proxy's container for what the application publishes."""
 OURS = "straybit"
-"""The prefix of the names of everything that the override adds."""
+"""The prefix of the names of everything that the extra compose file adds."""
 _ALL_PORTS = "ports instead of the others"
 """Stands for `ports: !override`, which replaces the list in the compose file.
 
@@ -144,7 +144,7 @@ def build_override(
 def _proxy_for(
     proxies: dict[str, _Proxy], caller: str, ports: Collection[int]
 ) -> tuple[str, _Proxy]:
-    """Find or add a proxy for a caller's connections on which the given ports are still free.
+    """Find or add a proxy for one calling service that does not yet listen on the given ports.
 
     Return the name of the proxy's compose service, and the proxy.
     """
@@ -156,7 +156,10 @@ def _proxy_for(
 
 
 def _is_fixed(port: Mapping[str, Any]) -> bool:
-    """Return whether a compose `ports` entry publishes a fixed TCP port, which a test may know."""
+    """Return whether a compose `ports` entry publishes a TCP port with a fixed number on the host.
+
+    A test may connect to such a port by its number.
+    """
     return port.get("protocol", "tcp") == "tcp" and str(port.get("published") or "").isdigit()
 
 

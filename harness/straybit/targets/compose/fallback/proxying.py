@@ -55,7 +55,7 @@ class FallbackProxies:
         return sorted(self.application.connections())
 
     def check_outside(self) -> None:
-        """Raise EngineError if a service uses a forbidden server outside the application."""
+        """Raise EngineError if a service is connected to an outside server that is not allowed."""
         check_connections(self.application, self.allowlist)
 
     def close_gaps(self) -> Sequence[str]:

@@ -1,4 +1,4 @@
-"""Refuse applications that could not be restored, or whose damage could reach other servers."""
+"""Refuse to add proxies if that could not be undone, or if faults could damage outside servers."""
 
 from __future__ import annotations
 
@@ -80,6 +80,6 @@ def _require_secrets(application: Application, services: Collection[str]) -> Non
 def _require_allowed(sources: Mapping[str, str], allowlist: HostAllowlist) -> None:
     """Raise EngineError if the application uses an outside host that the user has not allowed.
 
-    `sources` says where each host was found.
+    `sources` has each host that it uses, with the setting or connection that shows this.
     """
     refuse_hosts({host: source for host, source in sources.items() if not allowlist.allows(host)})

@@ -15,7 +15,7 @@ from straybit_faults.traffic import ObservedTraffic, TrafficEvent
 
 
 class ProxyServers(ProxyServer):
-    """A single interface to an application's proxy servers. Each caller has its own server.
+    """One client for the APIs of several proxy servers, of which each calling service has its own.
 
     A call about one link goes to that link's server. Other calls merge the results of all servers.
     """

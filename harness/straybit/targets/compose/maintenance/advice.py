@@ -1,4 +1,4 @@
-"""Say why new containers lack data, and which lines would keep it."""
+"""Say why new containers lack data, and which lines in the compose file would keep it."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ from straybit.waiting import waiting_for
 from straybit_faults.names import suggest_alternatives
 
 OTHER_PORTS_S = 15.0
-"""How long a node may listen only on ports that its peer lacks, such as one for its first copy."""
+"""How long a new node may listen only on ports that its peer lacks, as for its first sync."""
 
 
 class NewNode(ClusterChange):
@@ -56,7 +56,10 @@ class NewNode(ClusterChange):
         self._peers_state = host.services.baseline_states.get(container_of(self.peer))
 
     def _sort_mounts(self) -> tuple[list[str], list[str]]:
-        """Split a joining node's mount points into those for empty volumes, and shared ones."""
+        """Return which mount points of a newly added node start empty, and which are shared.
+
+        The shared ones keep their present content, such as settings or another node's data.
+        """
         disks = self._system.disks
         of_nodes = volumes_in(*disks.nodes().values())
         peers_mounts = disks.nodes().get(container_of(self.peer), {})
@@ -120,9 +123,9 @@ class NewNode(ClusterChange):
         return self._copy.by_name()[name].id
 
     def _missing_volumes(self) -> Iterator[str]:
-        """Yield the named volumes of the compose file that compose has yet to create.
+        """Yield the compose file's named volumes that do not exist in Docker yet.
 
-        An example is one that the joining node only reads.
+        An example is one that only a newly added node mounts, for reading.
         """
         existing = list_volumes(self._engine)
         for key, volume in self._model.get("volumes", {}).items():
@@ -183,9 +186,9 @@ class NewNode(ClusterChange):
 
     @contextmanager
     def cut_off(self, *, from_test: bool) -> Iterator[None]:
-        """Cut a node that joins the cluster off from all other nodes during a `with` block.
+        """Cut a newly added node off from all other nodes during a `with` block.
 
-        With `from_test`, it reaches no host at all.
+        With `from_test`, it is also cut off from the test, and so from all published ports.
         """
         node = self._host.node_of(self._name)
         with self._explaining():
@@ -197,7 +200,7 @@ class NewNode(ClusterChange):
                 yield
 
     def search_volumes(self, pattern: str, *, shared: bool) -> set[str]:
-        """Return the strings that match a pattern in the volumes of a newly added node.
+        """Search the volumes of a newly added node for a regex, and return the matches.
 
         `shared` selects the volumes that it shares with other nodes, instead of its own.
         """
@@ -230,9 +233,10 @@ def _require_absent(services: ComposeServices, service: str, model: Model) -> No
 
 
 def _choose_peer(services: ComposeServices, service: Model) -> str:
-    """Choose the existing node whose settings in the description a joining service inherits.
+    """Choose the existing node whose description settings a newly added service should inherit.
 
-    It must hold data and have the same image. Refuse if such nodes differ in their roles.
+    It must hold data and have the same image. Raise VolumeRefusedError if there is none, or if such
+    nodes belong to different stores or groups.
     """
     description, models = services.description, services.application.model["services"]
     with_data = [

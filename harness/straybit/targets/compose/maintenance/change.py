@@ -1,4 +1,4 @@
-"""The base class of upgrades, and of nodes that join or leave."""
+"""The base class of upgrades, and of operations in which a node joins or leaves."""
 
 from __future__ import annotations
 

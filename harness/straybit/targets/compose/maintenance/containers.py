@@ -1,4 +1,4 @@
-"""The `Maintenance` of a compose file."""
+"""The `Maintenance` implementation for a compose application."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Stop a node, and expect nothing more of it."""
+"""Remove a node from the cluster, so that the test no longer expects it to run."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Departure(ClusterChange):
     def prepare(self) -> None:
         """Prepare to remove a node from the cluster.
 
-        From now on, the test's commands may make that node exit.
+        From now on, it is no crash if the test's commands make that node exit.
         """
         super().prepare()
         services = self._services
@@ -43,7 +43,7 @@ class Departure(ClusterChange):
         services.baseline_states.pop(self._name, None)
 
     def perform(self) -> None:
-        """Stop a node that leaves the cluster, and remove it from the test and from its store."""
+        """Stop a node that leaves the cluster, and remove it from the test's lists of nodes."""
         services = self._services
         gone = services.with_guests([self._name])
         with self._explaining(), DeferredSignals():

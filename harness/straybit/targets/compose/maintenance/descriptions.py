@@ -36,9 +36,9 @@ def with_service(
 
 
 def role_of(description: Description, service: str) -> Iterable[str]:
-    """Yield the stores and groups to which a service belongs, which make up its role.
+    """Yield the names of the description's stores and groups that include a service.
 
-    Nodes with the same ones are alike.
+    Services with the same names have the same role in the cluster.
     """
     yield from (
         f"stores.{name}" for name, store in description.stores.items() if service in store.nodes

@@ -41,7 +41,7 @@ class Stop(Examiner):
         return self.status == -signal.SIGKILL and signal_number(self.sent) != signal.SIGKILL
 
     def describe(self) -> str:
-        """Return a line if a graceful stop ended with the server being killed, or ""."""
+        """Return advice for the user if a server was killed during its graceful stop, or ""."""
         diagnosis = self.diagnose()
         advice = "Check its `stop_signal` and `stop_grace_period`"
         if diagnosis and diagnosis.remedy:

@@ -27,10 +27,11 @@ def find_left_behind(
     old: Mapping[str, ContainerDetails],
     in_layers: Mapping[str, Sequence[DataFolder]] = {},
 ) -> list[LeftBehind]:
-    """Find the data that was left behind when containers were replaced by new ones.
+    """Find the data that stayed in old containers or their volumes when those were replaced.
 
-    This compares the `old` container of each name with its current one. Raises BackendError.
-    For those that are gone, `in_layers` has what `find_in_own_layer` has returned.
+    This compares the `old` container of each name with its current one. Raises BackendError. For
+    old containers that are gone, `in_layers` has the data folders that were in their writable
+    layers.
     """
     with disks.reading(volumes_in(*map(mounts_of, old.values()))) as agent:
         containers = (_OldContainer(services, agent, name, old[name]) for name in sorted(old))
@@ -40,10 +41,10 @@ def find_left_behind(
 def find_in_own_layer(
     services: ComposeServices, name: str, details: ContainerDetails, *, save_point: str = ""
 ) -> list[DataFolder]:
-    """Return the folders in which a container keeps data outside all mounts.
+    """Return the data folders that a container has in its writable layer, outside all mounts.
 
-    A container that still runs may have no file there yet. Raises BackendError.
-    For its `save_point`, see `DrivenStore.save_points`.
+    A running container may not have written its files yet. Raises BackendError. For its
+    `save_point`, see `DrivenStore.save_points`.
     """
     engine, store = services.application.engine, services.known_store(name)
     if store is not None:

@@ -35,7 +35,10 @@ class ContainerRecreation(Substitution):
         return StartOrder(names, self._services.application.model["services"])
 
     def stop(self) -> None:
-        """Create replacement containers for the nodes, and stop the old ones in compose's order."""
+        """Create replacement containers for some nodes, and gracefully stop the old containers.
+
+        They stop in the order that compose would use.
+        """
         services = self._services
         with self._explaining():
             for name in self._names:
@@ -44,7 +47,7 @@ class ContainerRecreation(Substitution):
                 stop_gracefully(services, names)
 
     def start(self) -> None:
-        """Start the nodes' replacement containers in compose's order, unless that has happened."""
+        """Start the nodes' replacement containers in the order of `depends_on`, if not yet done."""
         if not self._staged:
             return
         with self._explaining():

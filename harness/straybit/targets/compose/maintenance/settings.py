@@ -78,10 +78,10 @@ class MountChanges:
 def changes_of_upgrade(
     container: ContainerDetails, service: Model, *, old_image: Reply, new_image: Reply
 ) -> MountChanges:
-    """Return the mounts that a container loses when compose gives it a new image.
+    """Return the mounts that a container loses when compose recreates it with a new image.
 
-    Compose hands on an anonymous volume only if the service or the new image declares it. One that
-    the old image lacks as well is from `add_volumes`, and so has nothing to hand on.
+    Compose only reuses an anonymous volume if the service or the new image declares it. A volume
+    that the old image lacks was added by `add_volumes`, so the user would have none to reuse.
     """
     in_old_image = _volumes_of(old_image)
     dropped = _anonymous_points(container, service).difference(_sources_of(service))

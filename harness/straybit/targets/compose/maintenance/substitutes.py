@@ -60,7 +60,7 @@ def create_substitute(
 def copy_file(source: str, target: str, path: str, api: APIClient) -> None:
     """Copy a file from one container to another, and create its parent folders there.
 
-    With its whole path in the archive, it gets its folders.
+    Docker creates them because the uploaded tar archive has the file's whole path.
     """
     chunks, _ = api.get_archive(source, path)
     packed = io.BytesIO()

@@ -69,7 +69,7 @@ class Substitution(ClusterChange, Examiner):
 
     @cached_property
     def _diagnosis(self) -> Cause | None:
-        """Why replacement containers lack data. It is looked up once for all nodes."""
+        """Why replacement containers lack data that the old ones had; cached for all nodes."""
         with suppress(BackendError):  # advice must not change a verdict
             left_behind = find_left_behind(self._services, self._system.disks, self._replaced)
             return diagnose(left_behind, self._system.backend.edits)

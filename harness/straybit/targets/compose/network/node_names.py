@@ -47,14 +47,14 @@ class NodeNames:
         return {name: self.members(name) for name in [*self.groups, *scaled]}
 
     def group_with(self, *nodes: str) -> str | None:
-        """Return the smallest group that has all these nodes, if there is one."""
+        """Return the name of the description's smallest group that has all given nodes, or None."""
         groups = [name for name in self.groups if set(nodes) <= set(self.members(name))]
         return min(groups, key=lambda name: len(self.members(name)), default=None)
 
     def is_by_role(self, link: str) -> bool:
-        """Return whether a link's name has a group of nodes at one end, and no port.
+        """Return whether a link's name, such as `GROUP:db`, has a group at one end and no port.
 
-        See `LinkSet`.
+        Such a name stands for several links; see `LinkSet`.
         """
         return PORT_SEPARATOR not in link and any(end in self.groups for end in link_nodes(link))
 

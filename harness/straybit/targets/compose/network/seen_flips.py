@@ -29,9 +29,9 @@ class _Route(NamedTuple):
 
 
 def suggest_flip(missed: Flip, messages: Sequence[CapturedMessage], survey: LinkSurvey) -> str:
-    """Suggest a flip that fits the traffic seen so far, for one that matched no message.
+    """Return advice on another flip to try, after a test's flip has matched no message; or "".
 
-    Return a sentence, or an empty string.
+    The suggested flip would have hit the traffic that was recorded.
     """
     own_links = survey.real_links(str(missed.link))
     matching = [message for message in messages if _would_hit(missed, message)]
@@ -106,7 +106,7 @@ def _as_literal(text: str) -> str | int:
 
 
 def _would_hit(flip: Flip, message: CapturedMessage) -> bool:
-    """Return whether a flip would change a recorded message, if it came on the flip's link."""
+    """Return whether a flip's target matches a recorded message, regardless of their links."""
     aim = flip.aim
     if isinstance(aim, FieldAim):
         return _is_named(message, aim.kind, aim.identity) and message.field(aim.field) is not None
@@ -132,9 +132,10 @@ def _has_text(message: CapturedMessage, text: str, *, is_decoded: bool) -> bool:
 def _nearest(
     messages: Sequence[CapturedMessage], links: Sequence[str]
 ) -> Sequence[CapturedMessage]:
-    """Narrow recorded messages down to those most relevant to the given links.
+    """Return the recorded messages that are closest to the given links, to suggest a flip in one.
 
-    Prefer those between the ends of these links, then those between any nodes, and then all.
+    Those are the messages between the services of these links. If there are none, use those between
+    any nodes, or else all.
     """
     ends = {node for link in links for node in link_nodes(link)}
     between_ends = [message for message in messages if ends.issuperset(link_nodes(message.link))]

@@ -37,7 +37,7 @@ class LinkSurvey:
     ports: Mapping[str, int]
     """The TCP port of each link that can get toxics; 0 if it has none yet."""
     connections: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """The wires of each link that has had a connection."""
+    """The protocols of each link that has had a connection."""
     baseline_kinds: Mapping[str, Collection[str]] = field(default_factory=dict)
     """The kinds of messages on each link's connections in the baseline runs."""
     datagrams: Sequence[SeenDatagrams] = ()
@@ -46,7 +46,7 @@ class LinkSurvey:
     names: NodeNames = field(default_factory=NodeNames)
 
     def real_links(self, link: str) -> list[str]:
-        """Expand the name of a set of links, such as `peers:peers`, to the links that exist.
+        """Return the actual links that a name for many links, such as `GROUP:GROUP`, stands for.
 
         Any other name is returned unchanged, as the only item.
         """
@@ -56,7 +56,7 @@ class LinkSurvey:
         return [real for real, port in self.ports.items() if links.directions(real, port)] or [link]
 
     def used(self) -> list[str]:
-        """Return the links that have carried traffic to which the proxy can apply faults."""
+        """Return the links that have carried TCP connections or UDP datagrams through the proxy."""
         with_datagrams = {
             link_name(seen.sender, seen.receiver) for seen in self.datagrams if seen.kinds
         }
@@ -73,9 +73,9 @@ class LinkSurvey:
         return next((wire for wire in wires if wire not in (UNKNOWN, DATAGRAM)), wires[0])
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the protocol that a link most likely uses for a given kind of message.
+        """Return the protocol on a link that most likely has a given kind of message.
 
-        If there is none, return the link's main protocol.
+        If no protocol has that kind, return the link's main protocol.
         """
         seen = [*self._own_wires(link), *self._callee_wires(link)]
         possible = [DATAGRAM, UNKNOWN]
@@ -121,7 +121,7 @@ class LinkSurvey:
     # -- sentences ---------------------------------------------------------------------------------
 
     def describe_messages(self, link: str) -> str:
-        """Return the kinds of messages that were seen on a link, or an empty string."""
+        """Return a phrase that lists the kinds of message seen on a link, or "" if none were."""
         on_tcp: set[str] = set()
         for real in self.real_links(link):
             on_tcp.update(self.baseline_kinds.get(real, ()))
@@ -183,7 +183,7 @@ def is_only_for_datagrams(kind: str, attributes: Mapping[str, Any]) -> bool:
 
 
 def _outline(kind: str, attributes: Mapping[str, Any]) -> Toxic:
-    """Return a minimal proxy fault (a toxic), just enough to tell whether it hits TCP or UDP."""
+    """Build a stand-in for a proxy fault (a toxic), only to ask whether it acts on TCP or UDP."""
     record = TOXICS.get(kind, Toxic)
     if not issubclass(record, Content):
         return record()

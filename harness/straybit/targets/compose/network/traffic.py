@@ -82,7 +82,7 @@ class ComposeTraffic:
         """The receipt of the flip that the last `exchange` removed, if it was delivered."""
 
     def through(self, server: Address, callee: str) -> Address:
-        """Create a link from the test to `server`, and return the address of its proxy."""
+        """Create a proxied link from the test to a server's address; return the proxy's address."""
         link = link_name(TEST, callee, server[1])
         upstream = format_address(*server)
         return self.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
@@ -90,8 +90,8 @@ class ComposeTraffic:
     def exchange(self) -> Capture:
         """Wait until the links are quiet, and return the traffic recorded since the last call.
 
-        A flip that is still waiting is removed.
-        Raises ProxyError, also if the engine's clock has jumped.
+        A flip that has not hit a message yet is cancelled. Raises ProxyError, also if the engine's
+        clock has jumped.
         """
         is_armed = self._links.armed is not None
         if is_armed and not self._links.has_fired():
@@ -125,7 +125,7 @@ class ComposeTraffic:
         return events
 
     def arm(self, like: CapturedMessage, aim: Mapping[str, Any]) -> None:
-        """Arm a flip in the proxy, on the same link and in the same direction as a given message.
+        """Make the proxy flip a bit in a later message on a given message's link and direction.
 
         `aim` has the attributes of the `bitflip` toxic.
         """

@@ -35,7 +35,7 @@ class DatagramLink(NamedTuple):
 
 
 def describe_samples(samples: Iterable[SeenDatagrams]) -> dict[DatagramLink, str]:
-    """Return the UDP flows between services that sampling has seen, each with its protocols."""
+    """Return a phrase for each UDP flow in sampled datagrams, which names the flow's protocols."""
     descriptions = {}
     for seen in samples:
         wires = ", ".join(sorted(seen.kinds.keys() - {DATAGRAM}))
@@ -48,10 +48,10 @@ def describe_samples(samples: Iterable[SeenDatagrams]) -> dict[DatagramLink, str
 
 
 def watch_datagrams(application: Application) -> tuple[set[DatagramLink], set[str]]:
-    """Return the UDP flows that the containers' kernel tables show, and who listens on UDP.
+    """Return the UDP flows between services, and the services that listen on UDP.
 
-    The tables have connected sockets. They have other recent datagrams only if the kernel
-    lists tracked flows, and the service runs as root.
+    Both come from the kernel's tables in each container. Those have connected sockets. They have
+    other recent datagrams only if the kernel lists tracked flows, and the service runs as root.
     """
     owners = {
         address: application.service_in(summary)

@@ -1,7 +1,4 @@
-"""The traffic of an application that was not read, in words.
-
-This module does no I/O.
-"""
+"""Describe the traffic of an application that the proxy could not read. This module does no I/O."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""All that the services of `own_data` keep, from one trial to the next."""
+"""Compare the files and SQLite databases of the services in `own_data` across each trial."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class ApplicationData:
 
     @contextmanager
     def sparing(self, paths: Mapping[str, Sequence[str]]) -> Iterator[None]:
-        """Exempt some paths of each container from the check for lost files, during the block."""
+        """Let each container lose the given paths without failing a test, during a `with` block."""
         self._spared = paths
         try:
             yield
@@ -152,14 +152,14 @@ class ApplicationData:
         return [*databases, *files]
 
     def watch_update(self) -> UpdateWatch:
-        """Read the application's data before an update; return an object that checks it after."""
+        """Read the application's data before its update; return an object to compare it later."""
         stores = [store for store in self._stores if store.data.has_values]
         return ApplicationUpdate(self._services, self, stores=stores, names=self._names)
 
     def watch_files(
         self, name: str, census: Census | str, callers: Mapping[str, CallerSettings] | None = None
     ) -> FileWatch:
-        """Return an object that compares one container's files with the listing `census`.
+        """Return an object that later compares a container's files with an earlier listing.
 
         `callers` can replace the description's settings that tell when the container works.
         """

@@ -19,9 +19,9 @@ LAYER = ""
 MAX_HASHED_FILES = 2_000
 MAX_HASHED_BYTES = 100 * 10**6
 MAX_HASHED_BYTES_AT_RISK = 500 * 10**6
-"""The most bytes that are hashed of the files that no volume keeps.
+"""The most bytes to hash among the files that are in no volume.
 
-Their bytes show whether a new container makes them again.
+Their hashes show whether a new container makes the same files again.
 """
 
 DATABASE_ENDINGS = ("", "-wal", "-shm", "-journal")
@@ -54,7 +54,7 @@ class Census:
     databases: Collection[str] = ()
     digests: Mapping[str, str | None] = field(default_factory=dict)
     shipped: Collection[str] = ()
-    """The files whose bytes the image has, too. Only a listing before an update knows them."""
+    """The files that have an identical copy in the image; only known before an update."""
     exempt: Sequence[str] = ()
     started: int = 0
     is_complete: bool = True
@@ -112,11 +112,14 @@ class Census:
 
     @cached_property
     def collections(self) -> set[str]:
-        """A container's folders with files below them, except those named like ids or dates."""
+        """The folders that have files below them in a container's file listing.
+
+        Folders with generated names, such as ids or dates, are left out.
+        """
         return self.collections_around(self.files)
 
     def find_weeded(self, later: Census) -> set[str]:
-        """Return the folders that lack some of their files in a `later` listing, but not all."""
+        """Return the folders that have lost some, but not all, files between two file listings."""
         gone = self.files.keys() - later.files.keys()
         return set(map(self.collection_of, gone)) & later.collections
 
@@ -126,9 +129,9 @@ class Census:
         return sum(status.size for status in parts)
 
     def last_write_to_database(self, path: str) -> int:
-        """Return when an SQLite database was last written.
+        """Return the latest modification time of an SQLite database's files.
 
-        With a write-ahead log, a reader writes, too.
+        With a write-ahead log, even reading the database writes to them.
         """
         parts = filter(None, (self.all_files.get(path + one) for one in DATABASE_ENDINGS))
         return max((status.written for status in parts), default=0)
@@ -152,7 +155,7 @@ class Census:
 
 
 def choose_hashed(census: Census) -> set[str]:
-    """Choose the files of a container to hash: a sample of all, and those that are in no volume."""
+    """Choose which of a container's files to hash: a sample, and the data that is in no volume."""
     files, conventions = census.files, Conventions(census.files)
     unkept = (path for path in files if census.place_of(path) is not Place.MOUNT)
     at_risk = [path for path in unkept if not conventions.why_disposable(path)]
@@ -164,7 +167,7 @@ def choose_hashed(census: Census) -> set[str]:
 def choose_fitting(
     paths: Iterable[str], files: Mapping[str, FileStatus], left: int
 ) -> Iterator[str]:
-    """Yield files while their total size fits into `left` bytes, skipping any that is too large."""
+    """Yield files that together have at most `left` bytes, skipping any that does not fit."""
     for path in paths:
         if files[path].size <= left:
             left -= files[path].size

@@ -68,7 +68,7 @@ class SqliteFile:
         )
 
     def read_bytes(self, path: str) -> bytearray:
-        """Return the bytes of an SQLite file or its log from the service's present container.
+        """Return the bytes of an SQLite file or its write-ahead log from the current container.
 
         Raises OSError and BackendError.
         """
@@ -89,9 +89,9 @@ class SqliteFile:
         return self._last
 
     def read_before_trial(self) -> SqliteContents:
-        """Read an SQLite database twice before a trial, to notice tables that act as queues.
+        """Read an SQLite database twice before a trial, to see which rows vanish without a fault.
 
-        Raises OSError and BackendError.
+        They do in a table that acts as a queue. Raises OSError and BackendError.
         """
         try:
             first = self.read_at_rest()
@@ -138,9 +138,10 @@ class DatabaseWatch:
         self._log_watch: LogWatch | None = None
 
     def keep_resting(self) -> None:
-        """Read an SQLite database again just before a test destroys its data.
+        """Read an SQLite database again, just before the test of a backup destroys it.
 
-        The restore then only has to bring back the rows that have not changed.
+        The restore then only has to bring back the rows that have not changed since the first
+        reading.
         """
         try:
             details = self._services.inspect(self._file.name)
@@ -154,17 +155,18 @@ class DatabaseWatch:
     def _missing_log(self) -> MissingLog | None:
         """The write-ahead log that the restore of an SQLite backup has left out, if there is one.
 
-        It is cached, since only the first comparison after a restore comes before the application
-        makes a new log.
+        It is cached, since the application soon creates a new write-ahead log, which would hide
+        that.
         """
         with suppress(OSError, BackendError):
             return self._log_watch.inspect_restored() if self._log_watch else None
         return None
 
     def inspect_empty(self) -> int:
-        """Return 0 for the number of an SQLite file's tables that lack data before a restore.
+        """Return 0, as an SQLite file is not inspected between its erasure and its restore.
 
-        That is only counted for a store, which is started empty before its backup is restored.
+        Only a store is started empty in the test of a backup, to count the tables that have lost
+        data.
         """
         return 0
 

@@ -22,15 +22,16 @@ from straybit_faults.disk.census_protocol import FileStatus
 from straybit_faults.disk.conventions import Conventions, log_of
 
 MAX_FOLDERS = 20
-"""How many folders with the same ruling a history lists at most."""
+"""How many folders with the same ruling a trial's history lists at most."""
 SAME_BYTES = "a new container makes the same bytes again"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Ruling:
-    """The decision on a file that a trial has lost: it was data, it was disposable, or unknown.
+    """The decision whether a file that was lost in a trial was data or disposable, with the reason.
 
-    At most one of the fields has a reason; see `FolderChange`. Without any, nothing was lost.
+    At most one of the fields has a reason: `evidence` for data, `disposable`, or `why_unread` if
+    that is unknown. Without any, nothing was lost.
     """
 
     evidence: str = ""
@@ -78,9 +79,10 @@ class Disposal:
         return self.before.find_fates(self.after)
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether a file that a trial has lost or changed is harm.
+        """Decide whether the loss or change of a file in a trial counts as harm.
 
-        Return a `Question` instead if that needs a `trace` of the files that a restart uses.
+        If that depends on which files a restart of the container uses, and `trace` does not tell
+        yet, return a `Question` that asks for such a restart.
         """
         if fate is FileFate.REPRODUCED:
             convention = self._conventions.why_disposable(path)
@@ -109,7 +111,7 @@ class Disposal:
     # -- the trial has taken its storage away ------------------------------------------------------
 
     def _rule_on_rebuilt(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether it counts as harm that a lost file was recreated with other content."""
+        """Decide whether it is harm that a lost file was made again with different content."""
         if self.before.census.place_of(path) is Place.TMPFS:
             return Ruling(disposable="each start makes it again in a tmpfs")
         if trace is None:
@@ -135,13 +137,13 @@ class Disposal:
         return NOT_MADE_AGAIN
 
     def _may_be_restored(self, path: str) -> bool:
-        """Return whether a restore has brought back anything in the volume of a given file."""
+        """Return whether a backup's restore has put any file back into a given file's volume."""
         return self.before.is_restored and self.before.census.point_of(path) in self._restored
 
     def _rule_on_written(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether a file that was written anew after a restore was missing from the backup.
+        """Decide whether it is harm that the application rewrote a file after a backup's restore.
 
-        If the application's start only writes that file when it is missing, the restore lacked it.
+        If the application's start only writes that file when it is missing, the backup lacked it.
         """
         if self._conventions.why_disposable(path):
             return Ruling()
@@ -187,9 +189,9 @@ class Disposal:
         return self.before.census.files[path] in self._arrivals
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Return whether the application itself deletes some files of a folder when it starts.
+        """Return whether files missing from a folder were deleted by the application's own start.
 
-        Without a crash, only the application can have deleted them.
+        That is assumed if no container has crashed, and the folder still has some of its old files.
         """
         return not self.after.had_crash and collection in self._with_old_files
 

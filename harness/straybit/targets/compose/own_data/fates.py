@@ -36,7 +36,7 @@ class FileHistory:
         self._weeded: set[str] = set()
 
     def add(self, census: Census) -> FilesBefore:
-        """Record a new listing of a container's files; return it with which of them are at rest."""
+        """Add a listing to the history of a container's files; return it with the files at rest."""
         last, self._last = self._last or census, census
         changed = (path for path, now in census.files.items() if last.files.get(path, now) != now)
         self._restless.update(changed)
@@ -62,12 +62,13 @@ class FilesBefore:
     """The folders from which the application has deleted some files without a fault."""
     is_restored: bool = False
     recent: Collection[str] = ()
-    """The files that have appeared around a backup, which need only be back if a row names them."""
+    """The files that are new since the backup's test began; they only count if a row names them."""
 
     def until_disaster(self, now: Census) -> FilesBefore:
-        """Limit the files that a restore must bring back to those that have not changed.
+        """Return a container's file listing, limited to the files that a restore must bring back.
 
-        `now` lists the container's files again, just before a test destroys its data.
+        Those are the files that are unchanged in `now`, a second listing from just before the test
+        of a backup destroys them.
         """
         census = self.census
         resting = {path for path in self.resting if now.files.get(path) == census.files[path]}
@@ -105,9 +106,10 @@ class FilesBefore:
     def _fate_of_successor(
         self, new: FileStatus, after: Aftermath, *, is_same: bool
     ) -> FileFate | None:
-        """Classify a file that exists again after its volume or container was discarded.
+        """Return whether a file was recreated unchanged or changed after its storage was discarded.
 
         If the application has not written it, it comes from a restored backup, or from the image.
+        Return None if a restore has brought it back intact.
         """
         if self.is_restored:
             if is_same:

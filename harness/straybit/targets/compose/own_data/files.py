@@ -37,7 +37,7 @@ MAX_REBUILD_S = 120.0
 """How long straybit waits for a busy new container to make its lost files again."""
 
 NewDisposal = Callable[..., Disposal]
-"""A function that takes the arguments of `Disposal`, and returns such rules."""
+"""A function that creates the rules for which lost files are harm, with `Disposal`'s arguments."""
 
 
 def find_discarded(services: ComposeServices, census: Census, now: ContainerDetails) -> set[str]:
@@ -95,9 +95,10 @@ class FileWatch:
         )
 
     def keep_resting(self) -> None:
-        """List a container's files again just before a test destroys its data.
+        """List a container's files again, just before the test of a backup destroys them.
 
-        The restore then only has to bring back the files that have not changed.
+        The restore then only has to bring back the files that have not changed since the first
+        listing.
         """
         if self.before is None:
             return
@@ -108,10 +109,10 @@ class FileWatch:
             self.before, self.why_unread = None, now
 
     def inspect_empty(self) -> int:
-        """Return 0 for the amount of data that a container's files lack before a restore.
+        """Return 0, as a container's files are not inspected between their erasure and restore.
 
-        That is only counted for the tables of a store, which is started empty before its backup is
-        restored.
+        Only a store is started empty in the test of a backup, to count the tables that have lost
+        data.
         """
         return 0
 
@@ -120,9 +121,10 @@ class FileWatch:
         return self.compare_by(Disposal)
 
     def compare_by(self, new_disposal: NewDisposal, *, now: Census | None = None) -> OwnDataCheck:
-        """Compare a container's files with those before a trial, judging losses by given rules.
+        """Compare a container's files with their listing before a trial, and report what was lost.
 
-        `new_disposal` creates those rules. `now` is a listing of the container's present mounts.
+        `new_disposal` creates the rules that decide which losses are harm. `now` is a listing of
+        the container's present mounts.
         """
         files = FileCheck(why_unread=self.why_unread)
         omissions: tuple[str, ...] = ()
@@ -195,10 +197,10 @@ class FileWatch:
     def _look_until_settled(
         self, look: Callable[[], Disposal], reader: FileReader
     ) -> tuple[Disposal, dict[str, FileFate]]:
-        """Look at a container's lost files repeatedly, until it recreates no more of them.
+        """Wait until a new container has stopped recreating the files that it lost in a trial.
 
-        Return the rules for harm, and what became of each file. A new container may still be making
-        its files when it begins to answer.
+        It may still be making them when it begins to answer. Return the rules that decide which
+        losses are harm, and what became of each file.
         """
         deadline = LIVE.now() + MAX_REBUILD_S
         while True:
@@ -248,10 +250,10 @@ class FileWatch:
     def _restart(
         self, now: Census, questions: Iterable[Question], after: Aftermath
     ) -> RestartTrace:
-        """Restart a container to see which of some suspect files it reads and writes.
+        """Restart a container to see whether it reads or writes the files that a trial changed.
 
-        A container that the trial has left running cannot have deleted anything at a start, and is
-        left alone.
+        A container that the trial has left running is not restarted, since its start cannot have
+        deleted anything.
         """
         if after.started < after.began:
             return RestartTrace()
@@ -266,7 +268,10 @@ class FileWatch:
         return {folder for folder, status in folders.items() if status is None}.union(layer.added)
 
     def _find_named(self, before: FilesBefore, after: Aftermath) -> set[str]:
-        """Return the recent files that a restored backup lacks, though database rows name them."""
+        """Return the files, such as uploads, that restored rows refer to but the backup lacks.
+
+        Only files that have appeared around the time of the backup count.
+        """
         if missing := [path for path in before.recent if after.files[path] is None]:
             names = FileNames(missing, [*before.census.files, *before.recent])
             return names.find_in(self.read_rows())

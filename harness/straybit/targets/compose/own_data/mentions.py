@@ -40,7 +40,7 @@ def _names_of(path: str) -> set[str]:
 
 
 def _endings(path: str) -> list[str]:
-    """Return the endings by which a database row may name a file: `b.png` and `a/b.png`, say."""
+    """Return the path suffixes, like `b.png` and `a/b.png`, by which a row may refer to a file."""
     parts = path.rsplit("/", 2)
     return [parts[-1], "/".join(parts[-2:])] if len(parts) > 1 else parts
 

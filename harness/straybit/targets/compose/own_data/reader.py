@@ -73,14 +73,14 @@ class FileReader:
         self._agent.do(protocol.WatchFiles(list(paths)))
 
     def examine(self, text: str) -> dict[str, FileTraits]:
-        """Return how each watched file in a container was written, and whether it has `text`.
+        """Return how each watched file in a container was written, and whether it contains `text`.
 
         The files are those given to `watch_writes`.
         """
         return self._agent.ask(protocol.ExamineFiles(text), dict[str, FileTraits])
 
     def mark_unread(self, paths: Collection[str]) -> dict[str, FileTimes]:
-        """Reset the access time of some files, so that a read shows, and return their old times.
+        """Reset the access time of some files, to detect later reads; return their old times.
 
         Leave out those whose file system records no reads.
         """
@@ -138,9 +138,10 @@ def list_storages(
 
 
 def read_sqlite(engine: Engine, details: ContainerDetails, path: str) -> bytearray:
-    """Read an SQLite file from a container, merged with its log; return no bytes if it is missing.
+    """Return the bytes of an SQLite database in a container, with its write-ahead log applied.
 
-    Docker copies the files, so this takes no lock, and changes nothing. Raises OSError.
+    They are empty if the file is missing. Docker copies the files, so this takes no lock, and
+    changes nothing. Raises OSError.
     """
     digests = [b""]
 

@@ -88,8 +88,9 @@ class RestartExperiment:
     def await_rest(self, deadline: float, has_news: Callable[[], bool] = lambda: False) -> bool:
         """Wait until a container's processes are idle, as the sign that its start has finished.
 
-        Probes cannot tell, since a worker may answer none, or answer early. Return True as soon as
-        `has_news` does, and False when idle or at the `deadline`.
+        Probes cannot tell that, since a worker may have none, or pass them early. The wait ends
+        early, with True, if the function `has_news` returns true. Otherwise return False, at the
+        latest at the `deadline`.
         """
         details = self.services.inspect(self.name)
         busy_at = LIVE.now()

@@ -1,4 +1,4 @@
-"""Tell whether a restore has brought back a file of SQLite without its write-ahead log."""
+"""Tell whether a restore has brought back an SQLite file without its write-ahead log."""
 
 from __future__ import annotations
 

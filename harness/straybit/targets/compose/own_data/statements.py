@@ -1,7 +1,8 @@
-"""Remember the statements of SQL that could remove rows. This module does no I/O.
+"""Remember the SQL statements that could remove rows. This module does no I/O.
 
-It searches the bytes that clients send, so it needs no wire, and no start of a connection.
-A text inside a value can look like a statement. That only matters if such a table has lost rows.
+It searches the bytes that clients send, so it needs no protocol parser, and can begin in the middle
+of a connection. A text inside a value can look like a statement. That only matters if such a table
+has lost rows.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ class StatementLog:
         self._tails: dict[tuple[str, int], bytes] = {}
 
     def add(self, events: Iterable[TrafficEvent]) -> None:
-        """Add the SQL requests in newly recorded network traffic to the log."""
+        """Find the SQL requests that may change rows in new network traffic, and remember them."""
         for event in events:
             key = event.proxy, event.connection
             if event.event == "open":
@@ -110,11 +111,11 @@ class StatementLog:
             self.blind_at["the application has sent more than straybit can remember"] = math.inf
 
     def may_change(self, dataset: Dataset) -> bool:
-        """Return whether any recorded SQL request that deletes or updates has named a table."""
+        """Return whether any recorded SQL DELETE, UPDATE or similar request names a given table."""
         return any(self.find_edits(dataset))
 
     def find_edits(self, dataset: Dataset) -> Edits:
-        """Return which edits, such as deletes, the SQL requests naming a table may have made."""
+        """Return how the recorded SQL requests that name a table may have changed its rows."""
         name = _WORD.findall(dataset.path[-1].encode().lower())
         kinds = [edits for edits, words in self._words.items() if words.issuperset(name)]
         if any(wipe.hits(dataset) for wipe in self.wipes if wipe.verb.startswith("DROP")):
@@ -122,9 +123,10 @@ class StatementLog:
         return reduce(Edits.plus, kinds, Edits())
 
     def find_any_edits(self, since: float) -> Edits:
-        """Return the kinds of edit, such as deletes, in the recorded SQL requests after `since`.
+        """Return how the recorded SQL requests after `since` may have changed rows, as by deletes.
 
-        The result is for any table, since a request may also change tables that it does not name.
+        The result applies to every table, since a request may also change tables that it does not
+        name.
         """
         kinds = (edits for edits, at in self._sent_at.items() if at >= since and not edits.drops)
         return reduce(Edits.plus, kinds, Edits())

@@ -37,7 +37,7 @@ class StoreTraffic:
         self._servers = {*store.settings.nodes, *store.settings.proxies}
         self._next_event = 0
         self.wipes_of_starts: set[SeenWipe] = set()
-        """The statements that emptied tables, sent by a service in a trial that started it."""
+        """The SQL statements with which services emptied tables when a trial started them."""
 
     def _is_own(self, link: str) -> bool:
         caller, callee = link_ends(link)
@@ -57,7 +57,7 @@ class StoreTraffic:
             self._links.observe(link)
 
     def read(self) -> None:
-        """Fetch the newly recorded SQL requests to a store from the proxies, and log them."""
+        """Fetch a store's new SQL requests from the proxies, and add them to the earlier ones."""
         events = self._links.server.traffic(self._next_event).passages
         if events:
             if 0 < self._next_event < events[0].seq:
@@ -107,9 +107,10 @@ class StoreWitness:
         self._routine = [wipe for wipe, count in counts.items() if count > 1]
 
     def look(self) -> ApplicationActivity:
-        """Read the latest SQL traffic to a store; return which services a trial has started.
+        """Return which services have started during a trial, after fetching the latest SQL traffic.
 
-        The result also says why some requests may have gone unseen.
+        Such a service may have emptied tables at its start. The result also says why some requests
+        to the store may have gone unseen.
         """
         self._traffic.read()
         self._started = find_started(self._traffic.services, self._began_unix)
@@ -136,17 +137,18 @@ class StoreWitness:
         return any(wipe.hits(dataset) for wipe in self._routine)
 
     def may_change(self, dataset: Dataset) -> bool:
-        """Return whether any recorded SQL request that deletes or updates has named a table."""
+        """Return whether the application has sent SQL that deletes or updates a table's rows."""
         return self._log.may_change(dataset)
 
     def find_edits(self, dataset: Dataset) -> Edits:
-        """Return which edits, such as deletes, the SQL requests naming a table may have made."""
+        """Return how the application's SQL requests that name a table may have changed its rows."""
         return self._log.find_edits(dataset)
 
     def find_any_edits(self) -> Edits:
-        """Return the kinds of edit, such as deletes, in all SQL requests of a trial.
+        """Return how a trial's SQL requests may have changed rows, such as by deleting them.
 
-        The result is for any table, since a request may also change tables that it does not name.
+        The result applies to every table, since a request may also change tables that it does not
+        name.
         """
         return self._log.find_any_edits(self._began)
 

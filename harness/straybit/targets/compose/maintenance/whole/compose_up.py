@@ -124,8 +124,9 @@ class WholeUp(ApplicationChange):
     def diagnose(self) -> Cause | None:
         """Return why data was lost in a `docker compose up` that replaced containers, or None.
 
-        The cause may be a store's new version, data left in an old container or volume, or a kill.
-        Data that is left behind is lost however cleanly its server has stopped.
+        The cause may be a store's new version, data left in an old container or volume, or a server
+        that was killed while it stopped. Data that is left behind comes before such a kill, since a
+        clean stop would not have saved it.
         """
         with suppress(BackendError):  # advice must not change a verdict
             if cause := next(filter(None, map(StoreUpgrade.explain, self._upgrades)), None):
@@ -139,9 +140,9 @@ class WholeUp(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, with_data)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Return the cause if `docker compose up` has failed because a one-off service did.
+        """Return the cause of a failed `docker compose up` if a one-off job has failed, or None.
 
-        Compose never starts the services that wait for one which has failed.
+        Compose never starts the services that wait for a failed job.
         """
         with suppress(BackendError):
             for job in self._compose.find_failed_jobs() if self._error else ():
@@ -153,7 +154,7 @@ class WholeUp(ApplicationChange):
         return Inquiry(self._system, self._copy, follows_depends_on=True).run(history)
 
     def explain_doubt(self) -> str:
-        """Return why comparing the data before and after an update proves nothing, or "".
+        """Return why comparing data before and after the application's update is pointless, or "".
 
         A migration that is still running may yet lose data.
         """
@@ -199,9 +200,10 @@ class WholeUpdate(WholeUp):
         super().__init__(system, fault, version, replaced)
 
     def _replace_containers(self) -> None:
-        """Replace the copy's containers whose image or settings an application's update changes.
+        """Replace the copy's containers whose image or settings differ in the new version.
 
-        A copy lacks some settings, such as ports, so a changed label forces the replacement.
+        A copy omits some settings, such as ports, so compose may see no change. A changed label
+        therefore forces the replacement.
         """
         self._compose.relabel([name for name in self._changed if name in self._copy.with_jobs])
         with self._compose.stopping(self._replaced):
@@ -209,9 +211,10 @@ class WholeUpdate(WholeUp):
         self._note_stops()
 
     def start(self) -> str:
-        """Run `docker compose up`, and return its error or that of a one-off service; or "".
+        """Run `docker compose up`; return its error, or that of a failed one-off job, or "".
 
-        A one-off service that nothing waits for may still be the migration.
+        Compose ignores the failure of a job that no service waits for, but that job may be the
+        database migration.
         """
         if not super().start():
             with self._explaining():

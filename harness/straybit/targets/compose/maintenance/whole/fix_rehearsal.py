@@ -63,9 +63,10 @@ def rehearse_fix(fault: ApplyFix, trials: Trials, new_trial: Callable[[FaultValu
 
 
 def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
-    """Return the services that a suggested fix recreates, and whose files were not compared.
+    """Return the services whose files a suggested fix could lose without its trial noticing.
 
-    Only services that have files outside their volumes count.
+    Those are the services that the fix recreates, that have files outside their volumes, and whose
+    files the trial has not compared.
     """
     services = fault.system.backend.services
     compared = {service_of(check.service) for check in history.own_data}
@@ -75,9 +76,9 @@ def _list_uncompared(fault: ApplyFix, history: TrialHistory) -> tuple[str, ...]:
 
 
 def _require_whole_copy(fault: ApplyFix) -> None:
-    """Raise InvalidTrial unless the copy has all the data that a suggested fix could lose.
+    """Raise InvalidTrial if the copy lacks any user data that a suggested fix could lose.
 
-    A user may accept an empty copy for tests, but that shows nothing about the data.
+    A user may accept an empty copy for tests, but trying the fix on it would prove nothing.
     """
     copy = fault.system.require_copy(repr(fault))
     if not copy.has_data:

@@ -92,10 +92,10 @@ class _FixSteps(WholeUp):
 
     @override
     def _replace_containers(self) -> None:
-        """Run the steps of a fix's script that replace containers, and keep their files.
+        """Run the steps of a suggested fix that replace containers and carry their files over.
 
-        An existing volume that the fix adopts has its new name in a copy already.
-        A label therefore stands in for that change.
+        A fix may give an existing volume a name, which that volume already has in a copy. Compose
+        would then see no change, so a changed label forces the replacement.
         """
         self._copy.begin_with_next(self._changed)
         self._compose.relabel(self._replaced)

@@ -1,4 +1,4 @@
-"""The containers that an engine may start before the owner of their namespace. No I/O.
+"""Find containers that may start before the one whose namespace they share. No I/O.
 
 After a boot, the engine starts all containers at once, and does not repeat a start that has failed.
 Docker 29 waits for the owner of a network (moby/moby 50327). No version waits for any other owner.
@@ -32,9 +32,9 @@ class EarlyGuest:
     owner: str
 
     def diagnose(self) -> Cause:
-        """Return the diagnosis that a container started before the one whose namespace it shares.
+        """Return the cause to report for a container that stays down since it started too early.
 
-        That is why it stays down.
+        It started before the container whose namespace it shares.
         """
         return starts.starts_before_owner(
             service_of(self.name),

@@ -1,7 +1,7 @@
 """Find out by experiments why a service has not come back.
 
-If it works after one more start, it had only started too early.
-If it only works without the files of its last run, one of those was in its way.
+If it works after one more start, it had only started too early. If it only works without the files
+of its last run, one of those files has blocked its start.
 """
 
 from __future__ import annotations
@@ -45,9 +45,10 @@ class Inquiry:
         self._follows_depends_on = follows_depends_on
 
     def run(self, history: TrialHistory) -> Cause | None:
-        """Experiment to find why a caller does not work after a trial's last fault.
+        """Restart a caller that has not recovered from a fault, to find out why it fails.
 
-        Return the cause, or None. Raises BackendError.
+        If a plain restart does not help, it is tried without the files of its last run. Return the
+        cause, or None. Raises BackendError.
         """
         services, period = self._services, history.faults[-1]
         name = find_failed_dependent(history, Risk.NO_RECOVERY)
@@ -122,7 +123,7 @@ class Inquiry:
         return leftover_file(service, sorted(suspects, key=is_named_for_process, reverse=True))
 
     def _remove_locks(self, name: str, log: str) -> list[str]:
-        """Remove the lock files in a container's volumes that its log names, and return them.
+        """Delete the lock files that a container's log mentions from its volumes; return them.
 
         Any other file there may be data.
         """

@@ -34,9 +34,9 @@ _DEAD_MACHINE = "After a reboot, nothing came back by itself."
 
 
 class _AllDisks(ContainerDisks):
-    """The private disks of all containers of a copy, for a simulated reboot. There may be none.
+    """The private disks of all of a copy's containers, which lose power in a simulated reboot.
 
-    `halt` kills all containers of the copy.
+    There may be none. `halt` kills all containers of the copy.
     """
 
     why_none = ""
@@ -148,7 +148,7 @@ class CopyMachine(Machine):
     def _note_dead_machine(self) -> None:
         """Record, as a defect of the application, that no service restarts after a reboot.
 
-        The test fails for that, and goes on to judge the data after `docker compose up`.
+        The test fails for that, but still compares the data after running `docker compose up`.
         """
         host = self._host
         if not any(defect.sentence == _DEAD_MACHINE for defect in host.defects):
@@ -251,7 +251,7 @@ class OrderlyMachine(CopyMachine):
         self._stops: dict[str, Stop] = {}
 
     def prepare(self) -> None:
-        """Prepare the copy for an orderly shutdown, which needs no private disks."""
+        """Prepare the copy for a simulated clean shutdown of its machine, without private disks."""
         self._system.disks.prepare_new_containers()
 
     @override
@@ -272,15 +272,15 @@ class OrderlyMachine(CopyMachine):
         return "; ".join(filter(None, map(Stop.describe, self._stops.values())))
 
     def diagnose(self) -> Cause | None:
-        """Return why a node with data had to be killed at a shutdown, or None if none was."""
+        """Return why a node with data did not stop gracefully at a shutdown; None if all did."""
         stops = (stop for name, stop in self._stops.items() if name in self._with_data)
         return next(filter(None, map(Stop.diagnose, stops)), None)
 
     def find_obstacle(self) -> Cause | None:
         """Return why a service stayed down after an orderly reboot.
 
-        Prefer a clean exit under the restart policy `on-failure`.
-        A missing policy shows after a power failure, too.
+        A service that exited cleanly under the restart policy `on-failure` is reported first. A
+        missing restart policy comes second, since the test of a power failure shows that, too.
         """
         if clean := sorted(set(map(service_of, filter(self._has_policy, self._left_down)))):
             return starts.clean_exit_is_final(clean)

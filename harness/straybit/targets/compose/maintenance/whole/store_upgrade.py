@@ -26,10 +26,10 @@ VERSION_TIMEOUT_S = 30.0
 
 
 class StoreUpgrade:
-    """A check of how a store's new version treats the data of its old one.
+    """Finds out whether a store's new version refuses or ignores the data of its old version.
 
-    Create it before the container `name` gets the image of a `change`: it looks for the data at
-    once. That and the methods raise BackendError.
+    Create it before the container `name` gets the new image of `change`, since the constructor
+    locates the old data. The constructor and the methods raise BackendError.
     """
 
     def __init__(
@@ -51,9 +51,9 @@ class StoreUpgrade:
         self._program = _find_program(store, services.processes[name])
 
     def explain(self) -> Cause | None:
-        """Return the cause if a store's new major version has refused or ignored the old data.
+        """Return a cause of harm if a store's new major version refuses or ignores the old data.
 
-        The signs are that it has exited, or has made a new data folder.
+        The signs are that the new server has exited, or has made a new data folder.
         """
         new = self._services.inspect(self._name)
         has_exited = not new.state.running or new.state.restarting or new.restart_count > 0

@@ -115,7 +115,7 @@ class ServiceUpdate(ApplicationChange):
         return set[IPv4Address]().union(*self._old.values())
 
     def _callers_of_new(self) -> set[str]:
-        """Return the services that have connected to a service since it got its new container.
+        """Return the services that have connected to an updated service's new container.
 
         Raises BackendError.
         """
@@ -126,7 +126,7 @@ class ServiceUpdate(ApplicationChange):
         return {link.caller for link in (*links, *proxies.direct()) if link.callee == self._service}
 
     def _callers_of_old(self, within_s: float) -> set[str]:
-        """Return the services that have recently called an updated service's old IP address."""
+        """Return the services that recently called the old IP address of a replaced container."""
         called_by = set[str]()
         for agent in self._placeholders:
             with suppress(BackendError, VolumeRefusedError):  # a later fault may have ended it
@@ -179,7 +179,7 @@ class ServiceUpdate(ApplicationChange):
         return next(filter(None, map(Stop.diagnose, self._stops)), None)
 
     def find_obstacle(self) -> Cause | None:
-        """Return a cause if some services still call an updated service's old IP address."""
+        """Return the cause of a failed recovery if services call a replaced container's old IP."""
         callers = sorted(self._callers_of_old(RECENT_CALL_S))
         has_nginx = any(self._services.runs(caller, "nginx") for caller in callers)
         return calls_old_address(callers, self._service, has_nginx=has_nginx) if callers else None

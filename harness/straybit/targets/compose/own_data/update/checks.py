@@ -1,4 +1,4 @@
-"""Put the comparison of an update into a check for each store, SQLite file and container."""
+"""Turn the comparison across an update into a result per store, SQLite file and container."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ _ITEM = "value"
 
 
 class SqliteHome(NamedTuple):
-    """Where an SQLite file is stored, such as in a volume, and whether an update dropped that."""
+    """Where an SQLite file is stored, such as in a volume, and whether that storage is gone.
+
+    An update of the application may discard it together with the old container.
+    """
 
     place: Place
     is_discarded: bool = False
@@ -26,7 +29,7 @@ class SqliteHome(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateChecks:
-    """Turns a comparison of the data before and after an update into results for the report.
+    """Turns a comparison of data before and after an application's update into report entries.
 
     There is one for each store, SQLite file and container. `accepted` are the names in
     `accept_gaps`. This does no I/O.
@@ -37,11 +40,11 @@ class UpdateChecks:
     homes: Mapping[Database, SqliteHome]
 
     def of_store(self, store: str) -> OwnDataCheck:
-        """Return what an update has done to the data in all databases of a store."""
+        """Return what the application's new version has done to the data in a store's databases."""
         return self._check(store, lambda one: one.owner == store and not one.is_file)
 
     def of_sqlite(self, database: Database) -> OwnDataCheck:
-        """Return what an update has done to the data in one SQLite file."""
+        """Return what the application's new version has done to the data in one SQLite file."""
         check = self._check(f"{database.owner}:{database.name}", database.__eq__)
         assert check.update is not None
         home = self.homes[database]
@@ -54,7 +57,7 @@ class UpdateChecks:
         return replace(check, service=service_of(database.owner), update=update)
 
     def of_files(self, check: OwnDataCheck) -> OwnDataCheck:
-        """Mark the result of comparing a container's files as part of the test of an update."""
+        """Mark the result of a container's file comparison as part of the test of a new version."""
         return replace(check, update=UpdateCheck(accepted=self.accepted))
 
     def _check(self, store: str, is_own: Callable[[Database], bool]) -> OwnDataCheck:

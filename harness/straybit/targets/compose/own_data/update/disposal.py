@@ -17,14 +17,14 @@ from straybit.targets.compose.own_data.disposal import Disposal, Question, Resta
 from straybit_faults.disk.conventions import log_of
 
 _ADDED_BY_BUNDLER = re.compile(r"[.-][\da-f]{8,}(?=\.[^/]+$)|\.(gz|br)$")
-"""The parts that a bundler adds to a name: a hash, or the ending of a compressed copy."""
+"""The parts that a bundler adds to a file's name: a hash, or the ending of a compressed copy."""
 _ASSET = re.compile(r"\.(m?js|css|map)$")
 _MANIFEST = re.compile(r"staticfiles\.json|\.sprockets-manifest.*\.json|\.?manifest\.json")
 
 
 @dataclass(frozen=True, kw_only=True)
 class UpdateDisposal(Disposal):
-    """The rules that decide whether the files that an update has changed are harm.
+    """The rules that decide whether it is harm that an application's new version changed files.
 
     `whereabouts` says for each content hash where such a file is stored after the update. Of
     several places, it has the most lasting one.
@@ -33,7 +33,7 @@ class UpdateDisposal(Disposal):
     whereabouts: Mapping[str, Place]
 
     def find_fates(self) -> Iterator[tuple[str, FileFate]]:
-        """Yield each file that an update has changed or lost, and what became of it.
+        """Yield each file that an application's update changed or lost, and what became of it.
 
         A file counts as `MOVED` if its bytes are now somewhere else.
         """
@@ -44,9 +44,10 @@ class UpdateDisposal(Disposal):
             yield path, FileFate.MOVED if is_elsewhere else fate
 
     def rule(self, path: str, fate: FileFate, trace: RestartTrace | None) -> Ruling | Question:
-        """Decide whether a file that an application's update has lost or changed counts as harm.
+        """Decide whether it is harm that an application's new version lost or changed a file.
 
-        Return a `Question` instead if that needs a `trace` of the files that a restart uses.
+        If that depends on which files a restart of the container uses, and `trace` does not tell
+        yet, return a `Question` that asks for such a restart.
         """
         if fate is FileFate.MOVED:
             return Ruling()
@@ -63,7 +64,7 @@ class UpdateDisposal(Disposal):
         return self.whereabouts.get(self.before.census.digests.get(path) or "")
 
     def _is_kept_elsewhere(self, path: str) -> bool:
-        """Return whether an application's update has moved a file to storage that is as durable.
+        """Return whether the application's update has moved a file to equally durable storage.
 
         A file from a volume must be in one again. Without a content hash, only a file with the same
         name and size counts.
@@ -84,7 +85,7 @@ class UpdateDisposal(Disposal):
     def _rule_on_rewritten(self, path: str, trace: RestartTrace | None) -> Ruling | Question:
         """Decide whether it is harm that an application's update has changed a file's content.
 
-        A file that each start writes may still have lost most of its content.
+        A file that each start rewrites is disposable, unless it has shrunk to less than half.
         """
         old, new = self.before.census.files[path], self.after.files[path]
         is_disposable = log_of(path) or self._conventions.why_disposable(path)
@@ -98,7 +99,10 @@ class UpdateDisposal(Disposal):
         return Ruling(why_unread="straybit does not know its format")
 
     def _is_of_program(self, path: str) -> bool:
-        """Return whether a file is program code: a copy from the old image, or a bundled asset."""
+        """Return whether a file is part of the program, and so may be replaced by a new version.
+
+        Such a file was copied from the old image, or is a bundled web asset.
+        """
         shipped = self.before.census.shipped
         source = _ADDED_BY_BUNDLER.sub("", path)
         if path in shipped or source in shipped:
@@ -120,14 +124,14 @@ class UpdateDisposal(Disposal):
         return {(basename(path), status.size) for path, status in self._changed.items()}
 
     def _was_renamed(self, path: str) -> bool:
-        """Return whether an update has renamed a file whose content was not hashed.
+        """Return whether the application's update has renamed a file whose content was not hashed.
 
-        Many files may have the same size and time, so a hash is better evidence.
+        This goes by size and time, which many files may share, so a hash is better evidence.
         """
         return not self.before.census.digests.get(path) and super()._was_renamed(path)
 
     def _is_tidied_at_each_start(self, collection: str) -> bool:
-        """Return False: files that vanish in an application's update are no routine cleanup.
+        """Return False, as files lost in an application's update never count as routine cleanup.
 
         A migration has deleted them, unless another restart shows otherwise.
         """

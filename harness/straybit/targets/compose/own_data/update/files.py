@@ -24,7 +24,7 @@ REQUEST_FILES = 10_000
 
 
 def study_before(reader: FileReader, census: Census) -> Census:
-    """Hash a container's files before an update, and mark those that are copies from its image."""
+    """Hash a container's files before the application is updated; mark copies from its image."""
     digests = _hash_all(reader, census, census.files)
     by_likeness = defaultdict(list)
     for path in digests:
@@ -37,7 +37,10 @@ def study_before(reader: FileReader, census: Census) -> Census:
 
 
 def study_after(reader: FileReader, census: Census, before: Census | None) -> Census:
-    """Hash a container's files after an update, reusing hashes if size and time are unchanged."""
+    """Hash a container's files after the application's update, reusing hashes of unchanged files.
+
+    A file counts as unchanged if its size and time are.
+    """
     digests = {}
     if before is not None:
         unchanged = (path for path, now in census.files.items() if before.files.get(path) == now)
@@ -68,7 +71,7 @@ def _split(paths: Iterable[str], census: Census) -> Iterator[list[str]]:
 
 
 def list_new_digests(before: Iterable[Census], after: Iterable[Census]) -> set[str]:
-    """Return the content hashes of the files that only exist after an update."""
+    """Return the content hashes of the files that only exist after the application's update."""
     old = {digest for census in before for digest in census.digests.values()}
     return {one for census in after for one in census.digests.values() if one and one not in old}
 

@@ -27,7 +27,10 @@ from straybit.targets.compose.containers.services import ComposeServices
 
 @dataclass(frozen=True)
 class Newcomer:
-    """A running container of a service that an update has added, and its known `store`, if any."""
+    """A running container that the application's new version has added.
+
+    `store` is the known store that it runs, if any.
+    """
 
     services: ComposeServices
     name: str
@@ -36,12 +39,12 @@ class Newcomer:
 
     @property
     def has_values(self) -> bool:
-        """Whether a service that an update has added is an SQL store that straybit can read."""
+        """Whether a service that a new version has added is an SQL store that straybit can read."""
         kind = self.store.kind if self.store else ""
         return bool(kind) and issubclass(driver_for(kind), ValueReader)
 
     def add_values(self, inventory: Inventory) -> None:
-        """Read the tables of a store that an update has added, and put them into `inventory`.
+        """Add to `inventory` the tables of a store that the application's new version has added.
 
         This uses the first of the store's usual logins that works.
         """
@@ -77,7 +80,10 @@ def _connect(node: StoreNode[Any], _name: str, timeout_s: float) -> Driver[Any, 
 
 
 def find_newcomers(services: ComposeServices, old_names: Collection[str]) -> Iterator[Newcomer]:
-    """Yield the running containers that an update has added. Raises EngineError."""
+    """Yield the running containers that the application's new version has added.
+
+    Raises EngineError.
+    """
     application = services.application
     for name, summary in application.by_name().items():
         is_new = name not in old_names and summary.state == "running"

@@ -1,4 +1,4 @@
-"""Fetch the whole text of the application's pages."""
+"""Fetch the whole text of the application's web pages."""
 
 from __future__ import annotations
 

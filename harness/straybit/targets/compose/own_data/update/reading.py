@@ -1,4 +1,4 @@
-"""Read all values of an application: those in its stores of SQL, and in its SQLite files."""
+"""Read all values of an application: those in its SQL stores, and in its SQLite files."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def read_values(
 ) -> Inventory:
     """Read all values in the given SQL stores and SQLite files, and return them with any errors.
 
-    An `earlier` result may save time, if there has been no update since.
+    An `earlier` result may save time, if the application has not been updated since.
     """
     inventory = Inventory(earlier=earlier)
     for add_values in stores:

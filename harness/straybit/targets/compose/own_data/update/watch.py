@@ -62,7 +62,7 @@ class ApplicationFiles(Protocol):
         """List the files of each container; for one that cannot be listed, return the reason."""
 
     def watch_files(self, name: str, census: Census | str) -> FileWatch:
-        """Return an object that compares one container's files with the listing `census`."""
+        """Return an object that later compares a container's files with an earlier listing."""
 
 
 class ApplicationUpdate:
@@ -96,7 +96,7 @@ class ApplicationUpdate:
         self._read_at = LIVE.now()
 
     def keep_resting(self) -> None:
-        """Read the application's rows and web pages a second time before an update.
+        """Read the application's rows and web pages a second time before it gets a new version.
 
         Only those that have not changed between the readings must survive the update.
         """
@@ -110,7 +110,7 @@ class ApplicationUpdate:
         self._baseline = Baseline.of(first, second, watched_s=watched_s)
 
     def compare(self, *, has_recovered: bool) -> list[OwnDataCheck]:
-        """After an update, search the whole application for its earlier values and files.
+        """After updating the application, search all its data for the values and files it had.
 
         Return a result for each store, SQLite file and container that had some.
         """
@@ -198,7 +198,10 @@ class ApplicationUpdate:
     # -- experiments -------------------------------------------------------------------------------
 
     def _list_started(self) -> list[FileWatch]:
-        """Return the objects that compare files, for each container that an update has started."""
+        """Return the file watchers of the containers that the application's update has started.
+
+        Each of them compares one container's files with an earlier listing.
+        """
         started = []
         for name, watch in self._watches.items():
             with suppress(BackendError):
@@ -208,9 +211,9 @@ class ApplicationUpdate:
 
     @waiting_for("the updated application to come to rest", MAX_BUSY_S)
     def _await_rest(self) -> None:
-        """Wait until the services that an update has started, and all stores, are idle.
+        """Wait until the stores and the services of the application's new version are idle.
 
-        A store is busy while a service waits for one of its statements.
+        A store is busy while it runs a service's SQL statement, which may be part of a migration.
         """
         deadline = LIVE.now() + MAX_BUSY_S
         watches = self._list_started()
@@ -224,7 +227,7 @@ class ApplicationUpdate:
         LIVE.together([partial(await_one, watch) for watch in watches])
 
     def _restart(self, after: Mapping[str, Census]) -> bool:
-        """Restart each updated service in turn, and return whether all work again."""
+        """Restart each service of the application's new version; return whether all work again."""
         watches = [watch for watch in self._list_started() if watch.store in after]
         try:
             traces = [watch.experiment.run(after[watch.store], ()) for watch in watches]

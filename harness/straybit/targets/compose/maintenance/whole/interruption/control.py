@@ -1,4 +1,4 @@
-"""The same update without a kill, on the same data. It shows whether the kill is to blame."""
+"""Update the same data again without killing the migration, to see if the kill is to blame."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Every test saves the volumes, and pauses the stores meanwhile. Only a failed one
 POLL_S = 0.3
 
 _PRIORITY = ("--cap-add=SYS_NICE", "--cpu-shares=262144")
-"""The options that give the agent priority: it must be quicker than SQLite's next commit."""
+"""The options that give the helper priority: it must be quicker than SQLite's next commit."""
 
 
 def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentProcess:
@@ -44,9 +44,10 @@ def start_update_agent(system: ComposeSystem, copy: ApplicationCopy) -> AgentPro
 
 
 class Control:
-    """Repeats an update without killing its migration, to see whether the kill is to blame.
+    """Updates an application again without killing its migration, to see if the kill is to blame.
 
-    It saves the volumes at once, so create it before the first `up`. Methods raise BackendError.
+    The constructor saves the volumes, so call it before the first `docker compose up`. Methods
+    raise BackendError.
     """
 
     def __init__(
@@ -71,9 +72,10 @@ class Control:
             self._is_saved = True
 
     def _save(self) -> None:
-        """Pause the containers, save their volumes, and wait until they are healthy again.
+        """Take a snapshot of the copy's volumes, while their containers are paused.
 
-        After a pause, a container is unhealthy until its next check, which would fail `up`.
+        Then wait until those are healthy again. After a pause, a container is unhealthy until its
+        next health check, which would fail `docker compose up`.
         """
         containers = self._containers
         holders = [name for name in containers.names if containers.details[name].volumes]
@@ -84,7 +86,7 @@ class Control:
         LIVE.wait_until(lambda: not any(map(containers.trouble, healthy)), READY_S, every_s=POLL_S)
 
     def works(self, up: Callable[[], str]) -> bool | None:
-        """Return whether an update works if its migration is not killed.
+        """Return whether an application's update works if its migration is not killed.
 
         Return None if the volumes from before the update were not saved.
         `up` starts the application, and returns compose's error. The copy is useless afterwards.

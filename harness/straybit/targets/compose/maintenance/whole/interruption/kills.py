@@ -11,7 +11,7 @@ from straybit.causes.records import Cause
 from straybit.chaos.checkers.messages.wording import count_of
 
 STEPS = (1, 2, 3, 5, 10, 30)
-"""How many commits each successive start may make before its kill.
+"""How many commits each successive attempt of a migration may make before it is killed.
 
 Most migrations that cannot resume fail at the first.
 """
@@ -52,10 +52,10 @@ class SqlKill:
 
 @dataclass(frozen=True, kw_only=True)
 class SqliteKill:
-    """A record of where a migration of an SQLite database was killed: after how many `commits`.
+    """A record of a kill of an SQLite database's migration, after `commits` commits.
 
-    It `is_late` if those are more than were planned. If the writer `had_failed` already, the lock
-    that came before the kill may have ended it.
+    It `is_late` if those are more than were planned. With `had_failed`, the migration had exited
+    before the kill, perhaps because straybit had locked the database.
     """
 
     service: str
@@ -75,9 +75,9 @@ Kill = SqlKill | SqliteKill
 def next_point(kills: Sequence[Kill]) -> KillPoint | None:
     """Return the point at which to kill a database migration next, or None after enough kills.
 
-    One kill is just before a commit.
-    A second kill inside a transaction shows that the transaction is too long for any attempt
-    to get further.
+    Each attempt may make more commits than the last, and one is killed just before a commit. The
+    kills end after a second one inside a transaction, which is then too long for any attempt to get
+    further.
     """
     in_transaction = sum(isinstance(kill, SqlKill) and kill.is_in_transaction for kill in kills)
     steps = STEPS[len(kills) - in_transaction :]
@@ -92,9 +92,10 @@ def describe_kills(kills: Sequence[Kill]) -> str:
 
 
 def explain_failure(kill: Kill, *, works_without: bool | None) -> Cause:
-    """Return the cause for an application that does not work after its migration was killed.
+    """Return the cause to report when an application fails after its migration was killed.
 
-    `works_without` is the result of the same update without a kill, or None if that is unknown.
+    `works_without` says whether the same new version works without a kill, or is None if that is
+    unknown.
     """
     if works_without is False:
         return updates.fails_without_kill()
@@ -103,5 +104,5 @@ def explain_failure(kill: Kill, *, works_without: bool | None) -> Cause:
 
 
 def explain_loss(kills: Sequence[Kill]) -> Cause:
-    """Return the cause for data that was harmed after a migration was killed and run again."""
+    """Return the cause to report when data is harmed after a migration was killed and run again."""
     return updates.migration_resumes_wrongly(describe_kills(kills))

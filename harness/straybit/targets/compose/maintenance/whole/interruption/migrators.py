@@ -30,7 +30,7 @@ def find_servers(host: ComposeHost) -> set[str]:
 
 
 class Migrators:
-    """The services that an update starts, any of which may run a database migration.
+    """The services that start when an application is updated, and so may run a database migration.
 
     One-off services count, too. `servers` are the services that listened before the update.
 
@@ -52,9 +52,9 @@ class Migrators:
         self._since = 0.0
 
     def note_up(self) -> None:
-        """Record the time and the services' start counts just before a `docker compose up`.
+        """Record the time and how often each container has started, before a `docker compose up`.
 
-        Also expect the starts that the engine will then report.
+        The containers that have exited are marked, so that their next start is no surprise.
         """
         containers = self._containers
         self._starts = {name: containers.starts(name) for name in self.names}
@@ -65,7 +65,8 @@ class Migrators:
     def is_starting(self, service: str) -> bool:
         """Return whether a service is still starting up, so that its writes may be a migration.
 
-        That holds for a one-off service, for one that runs a hook, and for a server without a port.
+        That holds while its own containers do not run, as for a one-off job or a compose hook, and
+        for a server until it listens on a port.
         """
         containers = self._containers
         running = [one for one in containers.replicas_of(service) if self._is_running(one)]
@@ -85,7 +86,7 @@ class Migrators:
         return not (callers.has_check(name) and callers.find_problems(name, self._since))
 
     def have_settled(self) -> bool:
-        """Return whether each service that an update started works, or has failed for good."""
+        """Return whether each service of the updated application works, or has failed for good."""
         return all(self._has_given_up(name) or self.works(name) for name in self.names)
 
     def _has_given_up(self, name: str) -> bool:
@@ -100,9 +101,9 @@ class Migrators:
         return set(self._find_containers(STARTED).values()) & self.services
 
     def find_failed(self) -> set[str]:
-        """Return the updated services of which a container has failed since the last `up`.
+        """Return the services of a new version that have failed since the last `docker compose up`.
 
-        The containers of compose's hooks count, too.
+        A service has failed if a container has exited with an error, even that of a compose hook.
         """
         failed = set()
         for id, service in self._find_containers(["exited"]).items():

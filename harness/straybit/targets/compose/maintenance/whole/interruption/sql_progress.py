@@ -1,4 +1,4 @@
-"""How far the migration of one start has come in PostgreSQL or MySQL. This module does no I/O."""
+"""How far one attempt of a migration has come in PostgreSQL or MySQL. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.operation import TransactionStatus
 
 MAX_CHANGES = 300
-"""The number of changes after which a start is killed, since each has to wait.
+"""The number of changes after which a migration is killed, since the proxy delays each one.
 
 That matters if it changes its rows one by one.
 """
@@ -32,9 +32,10 @@ class _Changes:
 
 
 class SqlProgress:
-    """Follows the SQL requests of a database migration, and decides before which to kill it.
+    """Tracks a database migration's SQL requests, and picks the request at which to kill it.
 
-    `is_starting` tells whether a service does not work yet, so that its writes may be a migration.
+    `is_starting` tells whether a service is still starting up, so that its writes may be a
+    migration.
     """
 
     def __init__(self, point: KillPoint, is_starting: Callable[[str], bool]) -> None:
@@ -68,7 +69,7 @@ class SqlProgress:
             changes.pending = []
 
     def admit(self, request: Request) -> SqlKill | None:
-        """Decide whether a migration's next SQL request may pass, or it must be killed first.
+        """Decide whether to let a migration's next SQL request through, or to kill the migration.
 
         Return a record of the kill, or else count the request and return None.
         """

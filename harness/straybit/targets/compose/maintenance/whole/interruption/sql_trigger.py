@@ -26,11 +26,11 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
 SQL_WIRES = ("postgres", "mysql")
-"""The wires of the SQL stores whose migrations can be killed. Each is also a store's `kind`."""
+"""The protocols of the SQL stores whose migrations can be killed. Each is also a store's `kind`."""
 HOLD_TIMEOUT_MS = 60_000
 """The longest hold of a request, which is only reached if straybit has failed."""
 MAX_HOLDS = 1_500
-"""The most requests that are held in one start.
+"""The most requests that the proxy holds back in one attempt of a migration.
 
 Each takes some milliseconds, which must not add up to a failed health check.
 """
@@ -52,7 +52,7 @@ class SqlTrigger:
         host.require_attachment().reserve_links(migrators.services)
         kinds = _find_store_kinds(host)
         self._wires: dict[str, str] = {}
-        """The wire of each link to a store of SQL."""
+        """The protocol of each link to an SQL store."""
         self._links = set()
         for link in self._server.proxies():
             caller, callee = link_ends(link)
@@ -67,10 +67,10 @@ class SqlTrigger:
         self.changed_at = 0.0
         """When the proxy last let a statement of a migration through."""
         self.has_changed_schema = False
-        """Whether the last start changed a schema while it could have been killed."""
+        """Whether the migration's last attempt changed a schema while it could be killed."""
 
     def read(self) -> list[CapturedMessage]:
-        """Record the requests that a migration has sent to the stores since the last call.
+        """Fetch new traffic from the proxy, and record a migration's requests to the stores.
 
         Return the stores' replies.
         """

@@ -1,4 +1,4 @@
-"""Kill a migration of SQLite while an agent keeps it from making another commit."""
+"""Kill an SQLite migration while a helper locks the database against another commit."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class SqliteTrigger:
         return sorted(self._migrators.services.intersection(self._points[_volume_of(path)]))
 
     def locate(self, path: str, service: str = "") -> tuple[str, str]:
-        """Return a service that mounts a volume's file, and the file's path in that service.
+        """Translate a file's path in a volume into a service that mounts it, and its path there.
 
         The given path begins with the name of the volume.
         """
@@ -53,7 +53,10 @@ class SqliteTrigger:
         return service, self._points[volume][service] + path.removeprefix(volume)
 
     def find_changed(self) -> list[str]:
-        """Return the updated services' volumes to which anything was written during the update."""
+        """Return the volumes that were written to since the application's update began.
+
+        Only the volumes of the services that the update starts count.
+        """
         return self._agent.ask(protocol.ListChanged(self._volumes), list[str])
 
     def count(self) -> list[Commits]:
@@ -95,10 +98,11 @@ class SqliteTrigger:
     def _kill(
         self, running: set[str], path: str, point: KillPoint, *, is_starting: bool
     ) -> SqliteKill | None:
-        """Kill the services that migrate an SQLite database, and unlock that database.
+        """Kill the services that are migrating an SQLite database, and release straybit's lock.
 
-        Return a record of the kill, or None if they had already finished.
-        A program that does not wait for a lock fails at once, which leaves the same data.
+        Return a record of the kill, or None if they had already finished. straybit locks the
+        database to prevent another commit. A program that does not wait for that lock fails at once
+        instead, which leaves the same data as a kill.
         """
         self._migrators.kill(running)
         commits = next(one for one in self.count() if one.path == path)

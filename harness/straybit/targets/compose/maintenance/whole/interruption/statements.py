@@ -1,4 +1,4 @@
-"""What a request of SQL means for a migration. This module does no I/O."""
+"""Classify the SQL requests of a migration by their effect. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Effect(IntEnum):
     ROLLBACK = auto()
     COMMIT = auto()
     REPEATABLE = auto()
-    """A change that does nothing the second time, so that each start may ask for it."""
+    """A change that does nothing the second time, so that a service may send it at each start."""
     DATA = auto()
     SCHEMA = auto()
 

@@ -1,4 +1,4 @@
-"""What the starts of an update have sent to the stores. This module does no I/O."""
+"""Record the requests that an update's services send to the stores. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ class StoreCalls:
         self.has_sql = False
         self._unheld_changes: deque[CapturedMessage] = deque(maxlen=MAX_UNMATCHED)
         self.unread: dict[tuple[str, str], str] = {}
-        """Why the requests of a service to a store of SQL could not be read."""
+        """Why a service's requests to an SQL store could not be read."""
         self.other_writes: set[tuple[str, str]] = set()
         """The services that may have written to another kind of store, each with that store."""
 
     def add(self, capture: Capture) -> None:
-        """Add the services' requests to the stores, from newly captured traffic, to the record."""
+        """Record the requests that services sent to the stores, from newly captured traffic."""
         for link, reason in capture.unreadable:
             if link in self._sql_links:
                 self.unread[link_ends(link)] = reason
@@ -66,7 +66,7 @@ class StoreCalls:
                     self._unheld_changes.append(message)
 
     def take_held(self, receipt: Receipt) -> Request:
-        """Return the SQL request that the proxy is holding back, given its receipt for that."""
+        """Return the SQL request that the proxy is delaying, given the proxy's receipt for it."""
         link, name = receipt.proxy, receipt.identity or ""
         alike = [one for one in self._unmatched if (one.link, one.identity) == (link, name)]
         if not alike:  # it is so long that only its beginning has arrived
@@ -78,5 +78,8 @@ class StoreCalls:
         return Request.of(message)
 
     def find_unheld_change(self) -> Request | None:
-        """Return a migration's first change of a schema that the proxy did not hold for a kill."""
+        """Return a migration's first schema change that the proxy let pass without holding it.
+
+        straybit had no chance to kill the migration before such a request.
+        """
         return next(map(Request.of, self._unheld_changes), None)

@@ -46,9 +46,10 @@ A service that answers may still be migrating.
 
 
 class InterruptedUpdate(ApplicationChange):
-    """An update whose migration is killed several times, with a `docker compose up` after each.
+    """An update of the application during which its database migration is killed several times.
 
-    `update` is the same operation without a kill, and its `start` is one `up`.
+    A `docker compose up` follows each kill. `update` is the same operation without a kill, and its
+    `start` is one `up`.
     """
 
     def __init__(self, system: ComposeSystem, update: ApplicationChange, fault: str) -> None:
@@ -105,7 +106,7 @@ class InterruptedUpdate(ApplicationChange):
         return self._update.diagnose() or of_kills
 
     def find_obstacle(self) -> Cause | None:
-        """Blame the last kill of a migration for an application that does not work again.
+        """Return why an updated application does not work: by default, its migration's last kill.
 
         A later run of the update without a kill may show another cause.
         """
@@ -114,7 +115,7 @@ class InterruptedUpdate(ApplicationChange):
         return kills.explain_failure(self._kills[-1], works_without=None)
 
     def experiment(self, history: TrialHistory) -> Cause | None:
-        """Return why an update failed, after trying it again without killing its migration."""
+        """Repeat an application's failed update without killing its migration; return the cause."""
         if self._course is None or not self._kills:
             return self._update.experiment(history)
         return self._course.run_control()
@@ -125,7 +126,7 @@ class InterruptedUpdate(ApplicationChange):
 
 
 class _Course:
-    """Runs `docker compose up` repeatedly for one update, and kills its migration each time.
+    """Updates an application by repeated `docker compose up`, killing its migration each time.
 
     Methods raise BackendError and ProxyError.
     """
@@ -175,7 +176,7 @@ class _Course:
         return error
 
     def run_control(self) -> Cause:
-        """Repeat a failed update without killing its migration, and return the failure's cause."""
+        """Repeat an application's failed update without killing its migration; return the cause."""
         works_without = self._control.works(self._update.start)
         if works_without is False:
             with suppress(BackendError, ProxyError):
@@ -184,7 +185,7 @@ class _Course:
         return kills.explain_failure(self.kills[-1], works_without=works_without)
 
     def conclude(self) -> str:
-        """Return a clause on whether and where an update's migration was killed.
+        """Return a phrase for the report on whether and where a database migration was killed.
 
         Also record a gap for each migration that could not be interrupted.
         """
@@ -219,9 +220,10 @@ class _Course:
             yield from self._find_other_stores()
 
     def _find_missed(self) -> Iterator[Gap]:
-        """Yield a gap if a migration went untested, as it was only killed after its last commit.
+        """Yield a gap if an SQLite migration was killed too late, after its last commit.
 
-        That is so if it got past the planned point, and had nothing left to do.
+        That is so if it got past the planned point of the kill, and committed nothing when it ran
+        again.
         """
         kill, *others = self.kills
         if others or not (isinstance(kill, SqliteKill) and kill.is_late):
