@@ -72,8 +72,8 @@ def compose_site(system: ComposeSystem) -> Site:
 def _described_nodes(host: ComposeHost) -> list[str]:
     """Return the names of the nodes that the description lists in its groups, stores or commands.
 
-    Without groups or stores, the services with commands may be mere clients. The list is then
-    empty, so that all services count.
+    If it has neither groups nor stores, the services with commands may only be clients of the real
+    servers. The list is then empty, which means that all services count as nodes.
     """
     description = host.services.description
     if not (description.groups or description.stores):
@@ -97,7 +97,7 @@ def _require_described(host: ComposeHost, names: Iterable[str]) -> None:
 
 
 def _keep_data(system: ComposeSystem) -> None:
-    """After a failed test, skip removing straybit's data from the stores, and retire the copy.
+    """After a failed test, leave the workload's data in the stores, and mark the copy as used up.
 
     The next test gets a new copy, since the failed one may have destroyed anything.
     """

@@ -36,7 +36,10 @@ Say = Callable[[str], None]
 
 @dataclass(frozen=True)
 class Launched:
-    """An application that is running for one run of straybit, until `guardian` cleans it up."""
+    """An application that has been started or found running for one run of straybit.
+
+    `guardian` is the process that undoes straybit's changes at the end.
+    """
 
     application: ContainerGroup
     guardian: Guardian
@@ -45,7 +48,7 @@ class Launched:
     copy_volumes: CopyVolumes | None = None
     """The volumes of the copy, or None if the user's own containers are used."""
     hub: HubContainer | None = None
-    """The hub of the proxies, if it has been started together with the application."""
+    """The container of straybit's proxy, if it has been started together with the application."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -145,7 +148,7 @@ def _closing(guardian: Guardian) -> Iterator[Guardian]:
 
 @contextmanager
 def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
-    """If the block fails and Docker cannot see a bind-mounted file, put that cause in the error."""
+    """If the block fails and Docker's host lacks a bind-mounted file, say so in the error."""
     try:
         yield
     except EngineError as error:

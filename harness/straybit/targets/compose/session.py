@@ -47,9 +47,9 @@ Say = Callable[[str], None]
 T = TypeVar("T")
 
 EVERY_HOST = ("0.0.0.0/0", "::/0")
-"""The `may_damage` of a sealed copy: all addresses.
+"""The outside addresses that a sealed copy may call during faults: all of them.
 
-That is safe, since it only reaches its own gate and the relays of `may_call`.
+That is safe, since it only reaches straybit's gateway container and the hosts of `may_call`.
 """
 
 
@@ -58,9 +58,10 @@ class ProxiedApplication:
     """A running application with straybit's proxies on its links.
 
     `excuses_failure` returns whether a failed baseline run should be repeated, because a connection
-    that straybit has closed may be the cause. `tls` is None if the proxies are not attached.
-    `open_disks` returns None unless the application is a copy; call it only once. `is_temporary` is
-    true if straybit has created all its containers and volumes, and removes them.
+    that straybit has closed may be the cause. `tls` controls the decryption of TLS, and is None if
+    the containers had to be recreated with proxies. `open_disks` gives access to a copy's disks, or
+    returns None for the original; call it only once. `is_temporary` is true if straybit has created
+    all of the application's containers and volumes, and removes them.
     """
 
     services: ComposeServices
@@ -72,17 +73,17 @@ class ProxiedApplication:
     await_stranded_jobs: Callable[[], None] = lambda: None
 
     def may_keep_data(self) -> bool:
-        """Return whether any data that tests write to the nodes can outlive this run."""
+        """Return whether data that tests write to the stores can remain after straybit exits."""
         services = self.services
         if services.copy is not None:
             return False
         return not self.is_temporary or bool(services.description.may_damage)
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
-        """Do the baseline runs, and repeat them while straybit itself may have spoiled them.
+        """Do the baseline runs, and repeat them as long as straybit itself may have disturbed them.
 
-        That is so if a connection that it has closed may explain a failure, or if the proxy's
-        handling of a link's TLS needs a change. Return the result of `record_baseline`.
+        It may have if a run fails after it has closed a connection, or if it must start or stop
+        decrypting a link's TLS. Return the result of `record_baseline`.
         """
         while True:
             try:
@@ -155,9 +156,10 @@ def behind_proxies(
     Everything is restored afterwards. A compose application is started if none of its services is
     running. With `copies`, a sealed copy is started instead, and the original is only read.
 
-    `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`. If
-    attaching fails, `may_recreate` allows recreating the user's containers with proxies instead.
-    With `is_draft`, the description does not name the stores yet.
+    `say` prints what the user must know, such as restarts. With `names_replicas`, each container of
+    a service has links of its own. If attaching fails, `may_recreate` allows recreating the user's
+    containers with proxies instead. `is_draft` means that the description is still being drafted,
+    and does not name the stores yet.
 
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """

@@ -100,10 +100,12 @@ def start_compose(
 ) -> Iterator[ComposeSystem]:
     """Start a compose application behind straybit's proxies, and yield it as the system to test.
 
-    A copy is started, unless the description has `copy: false`. Systems with the same `copies` get
-    their files from the same moment. With `needs_seal`, a description that has `backups` gets a
-    copy that reaches no outside host. With `skips_blanks`, a blank is an error only for the faults
-    of its service. Raises TargetError and BackendError.
+    A copy is started, unless the description has `copy: false`. Calls with the same `copies` fill
+    their copies from one snapshot of the original's files.
+
+    With `needs_seal`, a description that has `backups` gets a copy that reaches no outside host.
+    With `skips_blanks`, a blank in the description only fails the tests whose faults hit its
+    service. Raises TargetError and BackendError.
     """
     file = _require_file(target)
     with (
@@ -184,7 +186,7 @@ def _read_application(engine: Engine, file: Path, target: Compose) -> Applicatio
 
 @contextmanager
 def _blaming_regressions(host: ComposeHost) -> Iterator[None]:
-    """If the block fails, and a store works in the original but not in the copy, report that."""
+    """If the block fails, blame any store that works in the original but not in the copy."""
     try:
         yield
     except TargetError:
@@ -233,7 +235,10 @@ def _require_file(target: Compose) -> Path:
 def _open_host(
     session: ProxiedApplication, seed: int, untested: Mapping[str, str]
 ) -> Iterator[ComposeHost]:
-    """Yield the object through which trials reach an application, with clients for its stores."""
+    """Yield the backend through which trials control a compose application.
+
+    It has straybit's drivers for the application's stores, which are closed after the block.
+    """
     services = session.services
     with ExitStack() as clients:
         endpoints = clients.enter_context(closing(no_endpoints()))
@@ -342,8 +347,8 @@ def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answe
 def _run_command(runner: CommandRunner) -> list[Answer]:
     """Run the user's `traffic` command on this machine, and return its failure, if any.
 
-    A failure does not count as the system detecting a fault, because a test knows the correct
-    values and production code does not.
+    A failure does not count as the application detecting the fault. The command may know the
+    correct values, which the application's own code does not.
     """
     hung = False
 

@@ -11,10 +11,9 @@ from straybit_faults.attach.nftables import HostSet
 class AddressBook:
     """A map between the services and their IP addresses.
 
-    All other addresses count as those of the test.
-
-    A container that has exited keeps its addresses until another one takes them,
-    because it usually gets them back when it starts again.
+    Any other address is taken to be that of the user's test code. A container that has exited keeps
+    its addresses until another one takes them, because it usually gets them back when it starts
+    again.
     """
 
     def __init__(self) -> None:

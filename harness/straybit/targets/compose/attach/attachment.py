@@ -27,12 +27,14 @@ from straybit_faults.client import ProxyServer
 
 
 class Attachment:
-    """The proxies that are attached to an application's running containers.
+    """straybit's proxies on the links between an application's running containers.
 
     This implements `ApplicationProxies`. A link is created when its first connection arrives. Call
-    `start` first, and `close` in any case. `may_damage` is as in `Description`. With
-    `names_replicas`, each replica has links of its own, such as `web#2:db`. For `hub`, see
-    `Sidecars`.
+    `start` first, and `close` in any case.
+
+    `may_damage` lists the outside servers that the services may call during faults. With
+    `names_replicas`, each container of a service has links of its own, such as `web#2:db`. `hub` is
+    the proxy's container, if that has been started already.
     """
 
     aims_at_paths = True
@@ -75,7 +77,7 @@ class Attachment:
 
     @property
     def server(self) -> ProxyServer:
-        """The client for the API of the proxy that carries the traffic of all links."""
+        """The API client that controls straybit's proxy, such as the faults on its links."""
         return self.sidecars.hub
 
     def start(self) -> None:
@@ -106,7 +108,10 @@ class Attachment:
             yield from (ComposeLink(TEST, name, port) for port in published_ports(service))
 
     def add_guessed_links(self) -> None:
-        """Register the links that the compose file implies, so they can get faults before use."""
+        """Create a proxy for each link that the compose file suggests, even if it is still unused.
+
+        A fault can then be added to such a link before its first connection.
+        """
         callers = sorted({TEST, *(sidecar.node for sidecar in self.sidecars)})
         for sidecar, ports in self.sidecars.ask_each("listening"):
             for link, caller in product(self._guesses, callers):
@@ -115,11 +120,10 @@ class Attachment:
                     self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
     def reserve_links(self, jobs: Collection[str] = ()) -> None:
-        """Register a link with the proxy for each pair of nodes, so it can get faults before use.
+        """Create a proxied link for each pair of nodes, so that unused links can get faults.
 
-        The one-off services in `jobs` count as nodes.
-        The port of such a link is 0 until its first connection.
-        From now on, new links record no traffic.
+        The one-off services in `jobs` count as nodes. The port of such a link is 0 until its first
+        connection. From now on, new links record no traffic.
         """
         nodes = sorted({*self.sidecars.book.services, *jobs})
         with self._naming:
@@ -154,7 +158,7 @@ class Attachment:
             return self._names[link]
 
     def _choose_name(self, link: ComposeLink, sidecar: Sidecar) -> str:
-        """Name a link: `web:db` if it goes to the callee's main port, or else `web:db..PORT`.
+        """Choose a link's name: `web:db` for the callee's main port, or else `web:db..PORT`.
 
         The main port is the first that the compose file suggests, or else the first that is used.
         """
@@ -175,7 +179,7 @@ class Attachment:
         return service_of(self._node_at(address))
 
     def _node_at(self, address: str) -> str:
-        """Return the node that has an IP address. Any other address counts as the test's."""
+        """Return the name of the node that has an IP address, or `test` if no node has it."""
         if address in self._gate_addresses:
             return TEST
         members = self._application.members()
@@ -218,9 +222,9 @@ class Attachment:
         return counts
 
     def close_proxied(self, only: Collection[str] | None = None) -> Counter[ComposeLink]:
-        """Close the open connections through the proxy, and return their number for each link.
+        """Close the open connections through straybit's proxy, and return their number by link.
 
-        Detaching will have the same effect. `only` limits this to the links of these names.
+        Detaching the proxy will close them, too. `only` limits this to the links of these names.
         """
         closed: Counter[ComposeLink] = Counter()
         for link, count in self._count_by_node().items():
@@ -250,16 +254,16 @@ class Attachment:
         return {link.caller for link in self.direct()} - {TEST}
 
     def gaps(self) -> set[str]:
-        """Return the services whose traffic may have bypassed the proxy.
+        """Return the services whose traffic may have bypassed straybit's proxy.
 
-        This covers the time since the last call of `close_gaps`.
+        This covers the time since the connections that bypass it were last closed.
         """
         self.sidecars.update()
         missed = {sidecar.service for sidecar in self.sidecars if sidecar.has_missed}
         return self._gaps | missed | {link.callee for link in self.direct()}
 
     def unproxied_links(self) -> list[ComposeLink]:
-        """Return the links that were used without a proxy, including those to outside servers."""
+        """Return the links whose traffic has bypassed straybit's proxy, also to outside servers."""
         outside = self._outside.links(self.sidecars)
         with self.sidecars.lock:
             for sidecar in self.sidecars:
@@ -275,9 +279,10 @@ class Attachment:
             self._translated.add(ComposeLink(self._caller_at(address), sidecar.service, port))
 
     def _remember(self, sidecar: Sidecar) -> None:
-        """Save the observations of the proxy's helper for a container that has exited.
+        """Save what the proxy's helper container knows about a container that has exited.
 
-        These are the container's calls to outside servers, and any traffic that the proxy missed.
+        That is which outside servers the container has called, and whether any of its traffic has
+        bypassed the proxy.
         """
         self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
         self._record_translated(sidecar)

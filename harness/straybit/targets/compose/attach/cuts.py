@@ -25,11 +25,12 @@ def cut_packets(
 ) -> Iterator[Callable[[], int]]:
     """Drop the packets between pairs of services, by firewall rules, during a `with` block.
 
-    Each pair has a sender and a receiver. `rate` is the probability for each packet.
-    `test` stands for every host that is not a service. Cuts may overlap.
+    Each pair has a sender and a receiver. The name `test` stands for every host that is not a
+    service. `rate` is the probability that a packet is dropped. Several such blocks may overlap.
     Yields a function that returns the number of dropped packets, also after the block.
-    Raises FlipIdError for an unknown service, ProxyError and BackendError.
-    After the block, raises LeakyCutError if a restart may have let packets through a full cut.
+
+    Raises FlipIdError for an unknown service, ProxyError and BackendError. After the block, raises
+    LeakyCutError if all packets had to be dropped, but a restart may have let some through.
     """
     sidecars.update()
     _check_pairs(pairs, sidecars.book.services)
@@ -52,9 +53,9 @@ def _check_pairs(pairs: Pairs, services: Collection[str]) -> None:
 
 
 class _Cut:
-    """The firewall rules of one partition or packet loss, kept up in all affected containers.
+    """The firewall rules that drop packets between services, for one partition or packet loss.
 
-    As a `SidecarFollower`, it also installs them in containers that start later.
+    They are installed in all affected containers, including those that start later.
     """
 
     def __init__(self, sidecars: Sidecars, pairs: Pairs, rate: float) -> None:

@@ -1,4 +1,4 @@
-"""Watch the datagrams of an attached application, and divert those that toxics need."""
+"""Sample an application's UDP datagrams, and divert to the proxy those that faults must hit."""
 
 from __future__ import annotations
 
@@ -28,9 +28,10 @@ NO_CONNECTION = -1
 
 
 class DatagramTaps:
-    """Samples the UDP datagrams between services, and routes them to the proxy for faults.
+    """Samples the UDP datagrams between services, and diverts those that a fault must hit.
 
-    This is a `SidecarFollower`. Methods raise ProxyError.
+    Diverted datagrams pass through straybit's proxy. Containers that start later are covered, too.
+    Methods raise ProxyError.
     """
 
     def __init__(self, sidecars: Sidecars) -> None:
@@ -98,7 +99,7 @@ class DatagramTaps:
         )
 
     def follow_toxics(self) -> None:
-        """Route UDP datagrams through the proxy on exactly those links whose faults need that."""
+        """Divert UDP datagrams to straybit's proxy on exactly the links that have UDP faults."""
         with self._sidecars.lock:
             if self._wanted:
                 for service in self._hub.ask("", "take_overrun"):

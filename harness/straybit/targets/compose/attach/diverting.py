@@ -1,4 +1,4 @@
-"""The API of the hub's proxy, for toxics that also reach datagrams and sets of links."""
+"""A client of straybit's proxy, for faults that also hit UDP datagrams and sets of links."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from straybit_faults.toxics.transports import with_default_aim
 
 
 class KnownLinks(Protocol):
-    """The interface through which the proxy's client looks up sets of links and their traffic.
+    """An interface for looking up an application's links, and the traffic seen on them.
 
     This is the part of `ComposeLinks` that `DivertingServer` uses.
     """
 
     def link_set(self, link: str) -> LinkSet | None:
-        """Return the set of links that a name such as `GROUP:GROUP` stands for.
+        """Return the links between groups of nodes that a name such as `GROUP:GROUP` stands for.
 
         Return None for the name of a single link, or an unknown name.
         """
@@ -36,12 +36,10 @@ class KnownLinks(Protocol):
 
 
 class DivertingServer(ProxyServer):
-    """A client of the proxy that also routes UDP datagrams to it, where its faults need them.
+    """A client of straybit's proxy that also diverts UDP datagrams to it for faults on UDP.
 
-    The routing is up to date whenever a call returns.
-
-    A fault (a toxic) may be added to a set of links, such as `peers:peers`.
-    All its copies are listed under its name.
+    The diversion is up to date whenever a call returns. A fault (a toxic) may be added to a set of
+    links, such as `peers:peers`. It is then listed under the same name on each of them.
     """
 
     def __init__(self, hub: HubConnection, taps: DatagramTaps, links: KnownLinks) -> None:
@@ -64,10 +62,10 @@ class DivertingServer(ProxyServer):
         attributes: Mapping[str, Any],
         **options: Any,
     ) -> ToxicInfo:
-        """Add a fault (a toxic) to the proxy of a link, or of each link of a set.
+        """Add a network fault (a toxic) to one link, or to each link between groups of nodes.
 
-        The attribute `wire`, which names the protocol, may be left out.
-        A fault for UDP need not say which messages it hits.
+        The fault's attribute `wire`, which names the protocol, may be left out. A fault for UDP
+        need not say which messages it hits.
         """
         links = self._sets.get(proxy) or self._links.link_set(proxy)
         stream = options.setdefault("stream", "upstream")

@@ -1,4 +1,4 @@
-"""The hub's container, and calls to it over its standard input and output."""
+"""The container of straybit's proxy (the hub), and calls to it over its stdin and stdout."""
 
 from __future__ import annotations
 

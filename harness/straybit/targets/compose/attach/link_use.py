@@ -1,4 +1,4 @@
-"""Find the links whose connections no longer get past the login."""
+"""Find the links whose connections close before any request, as after a refused login."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from straybit_faults.wire import Direction
 
 
 class LinkUse:
-    """A check of which links still carry requests, from the traffic that a proxy recorded."""
+    """Finds the links that no longer carry requests, in the traffic that the proxy has recorded."""
 
     def __init__(self, server: ProxyServer) -> None:
         self._server = server
         self._working: set[str] = set()
 
     def find_unused(self, links: Set[str]) -> list[str]:
-        """Return the links that seem broken: no request was seen, and most connections closed.
+        """Return the links that seem broken, since most connections closed without a request.
 
-        Only requests that the proxy could read count.
-        Idle connections in a pool stay open, so they are no sign of trouble. Raises ProxyError.
+        A link works once the proxy could read any request on it. Idle connections in a pool stay
+        open, so they are no sign of trouble. Raises ProxyError.
         """
         doubtful = sorted(links - self._working)
         all_events = self._server.traffic().passages if doubtful else []
@@ -39,7 +39,10 @@ class LinkUse:
 
 
 def _readable_connections(events: list[TrafficEvent], capture: Capture) -> set[int]:
-    """Return a link's connections that were opened after the proxy last saw encrypted traffic."""
+    """Return the ids of a link's connections that are newer than its last encrypted one.
+
+    Only on those can the proxy be expected to read the requests.
+    """
     encrypted = [sent.connection for sent in capture.messages if sent.kind in sent.protocol.opaque]
     last_encrypted = max(encrypted, default=-1)
     opened = (event.connection for event in events if event.event == "open")

@@ -18,8 +18,8 @@ from straybit.targets.compose.description.links import ComposeLink, outside_host
 class OutsideServers:
     """Records the servers outside the application to which its services have connected.
 
-    Each is recorded as a link whose callee is an IP address.
-    `may_damage` has the names, addresses and address ranges of the servers that are allowed.
+    Each is recorded as a link whose callee is an IP address. `may_damage` has the names, addresses
+    and address ranges of the outside servers that services may call during faults.
     """
 
     def __init__(self, application: ContainerGroup, may_damage: Collection[str]) -> None:
@@ -93,7 +93,7 @@ class OutsideServers:
 def _resolve(
     sidecars: Sidecars, names: Iterable[str], links: Collection[ComposeLink]
 ) -> dict[str, str]:
-    """Map IP addresses to the given host names, as resolved inside the links' callers."""
+    """Resolve host names inside the links' calling containers; return the name of each address."""
     callers = {link.caller for link in links}
     by_address: dict[str, str] = {}
     for name in names:

@@ -43,7 +43,7 @@ sys.exit(0 if reply else "it was closed without a reply")
 
 
 def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
-    """Return the line of `straybit doctor` on whether the proxy can attach on this engine."""
+    """Test whether straybit's proxy can attach to containers, as a check of `straybit doctor`."""
     finding = partial(Finding, "compose", ATTACH_CHECK)
     try:
         limits = _try_attaching(engine, say)

@@ -57,14 +57,15 @@ RunTest = Callable[[float], str]
 """A function that runs the test once within a time limit, and returns its failure or ""."""
 
 SERVICES_UNDO = "services"
-"""The key of the guardian's action for the services."""
+"""The key under which the cleanup process keeps its action that restarts services."""
 
 
 class Reconnection:
-    """Helps an application work again after attaching or detaching has closed its connections.
+    """Gets an application working again after straybit has closed its network connections.
 
-    It repeats the user's test until that passes, and restarts services if it must.
-    Call `begin` after attaching, and `end` to detach. Methods raise BackendError and ProxyError.
+    Attaching and detaching the proxy both close them. This repeats the user's test command until
+    that passes, and restarts services if it must. Call `begin` after attaching, and `end` to
+    detach. Methods raise BackendError and ProxyError.
 
     If `was_running` is false, straybit has started the application and will stop it.
     """
@@ -95,9 +96,9 @@ class Reconnection:
         self._arrange_revival((), jobs_may_finish=True)
 
     def begin(self) -> None:
-        """Close the connections that bypass the proxy, and get the user's test to pass again.
+        """Close the connections that bypass the proxy, and wait until the application recovers.
 
-        Raises FailingTestError.
+        It has recovered when the user's test command passes again. Raises FailingTestError.
         """
         self._await_first_pass()
         sidecars = self._attachment.sidecars
@@ -116,9 +117,9 @@ class Reconnection:
         self._services.forget_past()
 
     def excuses_failure(self) -> bool:
-        """Return whether the user's test may have failed because straybit closed a connection.
+        """Return whether a connection that straybit closed may have failed the user's test command.
 
-        If so, first get that test to pass again.
+        If so, first repeat that command until it passes again.
         """
         if self._failures >= self._closed.total():
             return False
@@ -132,11 +133,11 @@ class Reconnection:
     def reconnect(
         self, links: Collection[str], *, remove_cause: Callable[[], bool] = lambda: False
     ) -> None:
-        """Close the connections on the given links, and get the user's test to pass again.
+        """Close the connections on the given links, and wait until the application recovers.
 
-        This is for links whose proxies have changed.
-        `remove_cause` is called after each failure. If it returns True, that one does not count.
-        Raises FailingTestError.
+        This is for links whose proxy settings have changed. The application has recovered when the
+        user's test command passes again. `remove_cause` is called after each failure of that
+        command. If it returns True, that failure does not count. Raises FailingTestError.
         """
         self._arrange_revival(self._fragile | _callers(self._attachment.proxied()))
         self._closed |= self._attachment.close_proxied(links)
@@ -145,9 +146,9 @@ class Reconnection:
         self._services.forget_past()
 
     def await_stranded_jobs(self, say: Callable[[str], None]) -> None:
-        """Wait until brokers have redelivered the jobs that they sent to a closed connection.
+        """Wait until message brokers redeliver the jobs that they sent to a closed connection.
 
-        A failed run of the user's test may have left such jobs behind.
+        A failed run of the user's test command may have left such jobs unacknowledged.
         """
         if self._failed_at is None:
             return
@@ -205,9 +206,10 @@ class Reconnection:
     def _recover(
         self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool] = lambda: False
     ) -> None:
-        """Repeat the user's test until it passes steadily, and restart callers if it does not.
+        """Repeat the user's test command until it passes several times in a row.
 
-        `count_doubtful` returns how many dead connections may still be in pools.
+        If it keeps failing, restart the services whose connections straybit has closed.
+        `count_doubtful` returns how many dead connections may still be in connection pools.
         """
         restarted: set[str] = set()
         while failure := self._repeat_test(count_doubtful, remove_cause):
@@ -223,7 +225,10 @@ class Reconnection:
     def _repeat_test(
         self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool]
     ) -> str:
-        """Repeat the user's test until it passes steadily. Return its last failure, or ""."""
+        """Repeat the user's test command until it passes enough times in a row, and return "".
+
+        If it keeps failing, give up and return its last failure.
+        """
         passes = failures = 0
         failing_s = 0.0
         while passes < self._steady_runs(count_doubtful()):
@@ -249,9 +254,10 @@ class Reconnection:
         return ""
 
     def _are_servers_listening(self) -> bool:
-        """Return whether each service that listened before straybit closed connections does again.
+        """Return whether all services that had a listening port at the start have one again.
 
-        A restarted service may have no health check.
+        A service may have restarted after straybit closed its connections, and may have no health
+        check.
         """
         if self._attachment.is_closed:
             return True
@@ -266,7 +272,7 @@ class Reconnection:
         return min(max(STEADY_RUNS, 2 * doubtful), MAX_STEADY_RUNS)
 
     def _unreplaced(self) -> Counter[ComposeLink]:
-        """Count, by link, the connections that straybit has closed and no client has reopened."""
+        """Count, by link, the connections that straybit has closed and no service has reopened."""
         if self._attachment.is_closed:
             return self._closed
         return self._closed - self._attachment.proxied()
@@ -275,9 +281,9 @@ class Reconnection:
         return self._unreplaced().total()
 
     def _suspects(self, restarted: Collection[str]) -> set[str]:
-        """Return the callers to restart next, since they may not have survived closed connections.
+        """Choose the services to restart next, among those whose connections straybit has closed.
 
-        Those that have not connected again come first.
+        Services that have not reconnected are chosen first.
         """
         for links in (self._unreplaced(), self._closed):
             callers = {name for name in _callers(links) if self._services.may_restart(name)}
@@ -309,9 +315,9 @@ class Reconnection:
     def _arrange_revival(
         self, restart: Collection[str], *, jobs_may_finish: bool = False, watch_s: float = WATCH_S
     ) -> None:
-        """Register which services must be started or restarted once the proxies are gone.
+        """Tell the cleanup which services to start or restart after the proxies have detached.
 
-        The guardian, a helper process, does that even if straybit is killed.
+        The cleanup runs in a process of its own, even if straybit is killed.
         """
         if not self._was_running:
             return

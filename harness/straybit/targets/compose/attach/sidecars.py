@@ -40,9 +40,9 @@ MAX_STARTS_AT_ONCE = 8
 class Sidecar:
     """A helper container (a sidecar) that redirects one running container's traffic to the proxy.
 
-    Each start of a container gets a new one. `started_at` is that start, as a Unix timestamp.
-    `has_missed` means that the service may have accepted connections before it was attached.
-    `was_late` means the same, but stays true when those have been closed.
+    Each start of a container gets a new sidecar. `started_at` is that start, as a Unix timestamp.
+    `has_missed` means that the service may have accepted connections before the sidecar was ready.
+    `was_late` means the same, but stays true when those connections have been closed.
     """
 
     name: str
@@ -65,23 +65,25 @@ class SidecarFollower(Protocol):
     """
 
     def refresh(self) -> None:
-        """Update the network rules after a container has started, or has changed its address."""
+        """Update firewall rules after a container has started, or has changed its IP address."""
 
     def release(self, sidecar: Sidecar) -> None:
-        """Clean up the network rules of a container that has exited.
+        """Clean up the firewall rules of a container that has exited.
 
-        The container's sidecar still answers.
+        The helper container in its network namespace (its sidecar) still takes calls.
         """
 
 
 class Sidecars:
-    """Runs the central proxy, and a helper container (a sidecar) for each running container.
+    """Runs straybit's proxy, and the helper containers that redirect traffic to it.
 
-    The proxy is called the hub. Pass a `hub` that was started earlier, or else it is started now.
-    `on_route` is called on a separate thread for each route whose link the hub does not know.
-    `on_release` is called with each sidecar whose container has exited, while it still answers.
-    With `names_replicas`, each replica is a node. Otherwise a node is a whole service.
-    Methods raise BackendError and ProxyError.
+    The proxy is called the hub. Each running container has one helper, called its sidecar. Pass a
+    `hub` that was started earlier, or else it is started now. With `names_replicas`, each container
+    is a node. Otherwise a node is a whole service.
+
+    `on_route` is called on a separate thread when a connection arrives whose link the hub does not
+    know. `on_release` is called with each sidecar whose container has exited, while the sidecar
+    still takes calls. Methods raise BackendError and ProxyError.
     """
 
     def __init__(
@@ -195,16 +197,16 @@ class Sidecars:
                     follower.refresh()
 
     def learn_link_local(self) -> None:
-        """Record the link-local IP addresses of the containers in the map of addresses."""
+        """Look up each container's link-local IP addresses, and record which node has them."""
         for sidecar, addresses in self.ask_each("link_local"):
             self.book.assign_link_local(sidecar.node, addresses)
 
     # -- which containers need one -----------------------------------------------------------------
 
     def _wanted(self) -> Iterator[Sidecar]:
-        """Yield a description of the proxy's helper container for each running container.
+        """Yield the helper containers that should exist to redirect traffic to straybit's proxy.
 
-        Only containers of services with a network namespace of their own get one.
+        There is one for each running container of a service with a network namespace of its own.
         """
         for summary in self._application.members():
             is_over = summary.state in ("exited", "dead")

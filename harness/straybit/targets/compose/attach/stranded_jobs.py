@@ -16,9 +16,9 @@ MAX_REDELIVERY_S = 120.0
 
 
 def time_until_redelivery(messages: Iterable[CapturedMessage], *, failed_ago_s: float) -> float:
-    """Return the seconds until brokers redeliver the jobs that they sent to a closed connection.
+    """Return the seconds until message brokers redeliver jobs sent to a closed connection.
 
-    A failed run of the user's test leaves such jobs unacknowledged.
+    A failed run of the user's test command leaves such jobs unacknowledged.
     """
     timeouts = (message.protocol.redelivery_s(message) or 0.0 for message in messages)
     longest_s = max((seconds for seconds in timeouts if seconds <= MAX_REDELIVERY_S), default=0.0)

@@ -31,7 +31,11 @@ _NO_REQUESTS = "its connections were closed before any request"
 
 
 class TlsMode(Enum):
-    """Where the proxies decrypt TLS: nowhere, for the services in `tls`, or wherever it works."""
+    """A setting for the links on which straybit's proxies decrypt TLS.
+
+    They decrypt it on none, on those to the services under `tls` in the description, or wherever
+    that works.
+    """
 
     NONE = auto()
     NAMED = auto()
@@ -69,9 +73,9 @@ class TlsEnding:
         self._refused: set[str] = set()
 
     def begin(self) -> None:
-        """Make the proxies terminate TLS, and get the user's test to pass with that.
+        """Make the proxies terminate TLS, and wait until the user's test command passes with that.
 
-        This includes `Reconnection.begin`.
+        This also closes the connections that bypass the proxies, by calling `Reconnection.begin`.
         """
         for service, settings in self._named.items():
             pem = read_pem(self._services, service, settings)
@@ -96,8 +100,8 @@ class TlsEnding:
     def adjust(self) -> bool:
         """Decide for each link whether the proxy should decrypt its TLS, from the traffic so far.
 
-        Return whether a link has changed, which outdates a baseline.
-        Each link changes at most twice.
+        Return whether that has changed for any link, so that the baseline runs must be repeated. It
+        changes at most twice for each link.
         """
         if self._mode is not TlsMode.ALL and not self._named:
             return False
@@ -150,7 +154,7 @@ class TlsEnding:
             self._reconnection.reconnect([link])
 
     def _find_refusals(self) -> list[str]:
-        """Stop decrypting TLS on the links where that has turned out not to work; return them."""
+        """Stop decrypting TLS in the proxy on links where it has failed, and return those links."""
         statuses = self._hub.tls_statuses()
         reasons = {link: status.refusal for link, status in statuses.items() if status.refusal}
         if self._mode is TlsMode.ALL:  # in a cluster, a link may be idle until a trial

@@ -30,12 +30,11 @@ MAX_MESSAGES_KEPT = 100
 class ComposeLinks(AttachedLinks):
     """The links of a compose application, with the protocols and messages seen on each.
 
-    This implements `Links` and `AttachedLinks`. Call `learn` after the baseline.
-    Methods raise ProxyError.
+    This implements `Links` and `AttachedLinks`. Call `learn` after the baseline runs. Faults must
+    be added through `self.server`, so that they reach UDP datagrams. Methods raise ProxyError.
 
-    Toxics must be added through `self.server`, so that they reach datagrams.
-    Where straybit cannot attach, there are no datagrams and no groups.
-    There are then also no links that the compose file does not show.
+    Where straybit cannot attach its proxy, it knows only the links that the compose file shows, and
+    supports neither UDP nor links between groups of nodes.
     """
 
     def __init__(self, proxies: ApplicationProxies, server: ProxyServer, names: NodeNames) -> None:
@@ -54,7 +53,7 @@ class ComposeLinks(AttachedLinks):
             self.server = DivertingServer(proxies.sidecars.hub, self._taps, self)
 
     def learn(self, messages: Iterable[CapturedMessage]) -> None:
-        """Store the baseline runs' messages, and register the unused links with the proxy."""
+        """Keep the network messages of the baseline runs, and create proxies for unused links."""
         for message in messages:
             self._baseline_wires[message.link] = [message.wire]
             self._baseline_messages[message.link, message.kind].append(message)
@@ -65,7 +64,8 @@ class ComposeLinks(AttachedLinks):
     def observe(self, link: str) -> None:
         """Make the proxy record the traffic of a link, until `reset` is called.
 
-        The name `ALL_LINKS` replaces all single links.
+        The special name `ALL_LINKS` records every link, and replaces the recordings of single
+        links.
         """
         if self.observed & {link, ALL_LINKS}:
             return
@@ -86,7 +86,7 @@ class ComposeLinks(AttachedLinks):
         self.observed.clear()
 
     def take_datagrams(self) -> list[CapturedMessage]:
-        """Return samples of the messages over UDP since the last call."""
+        """Return the messages in the UDP datagrams between services sampled since the last call."""
         return [] if self._attachment is None else self._taps.take_messages()
 
     def connected_between_nodes(self) -> list[str]:
@@ -94,9 +94,9 @@ class ComposeLinks(AttachedLinks):
         return [link for link in self.survey().connections if TEST not in link_nodes(link)]
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
-        """Return the protocol of each link that was used, or that the compose file suggests.
+        """Return the network protocol of each link that was used or that the compose file suggests.
 
-        With `caller`, return instead the protocols of that caller's links to all services.
+        With `caller`, return instead the protocols of all links from that service, used or not.
         """
         survey = self.survey()
         if caller is None:
@@ -108,7 +108,7 @@ class ComposeLinks(AttachedLinks):
         return {link: survey.wire(link) for link in links}
 
     def wire_for(self, link: str, kind: str) -> str:
-        """Return the protocol that a link uses for a given kind of message.
+        """Return the name of the network protocol to which a kind of message on a link belongs.
 
         Raises FlipIdError.
         """
@@ -139,14 +139,14 @@ class ComposeLinks(AttachedLinks):
         return suggest_flip(missed, self.seen_messages(), self.survey())
 
     def seen_messages(self) -> list[CapturedMessage]:
-        """Return the messages seen in the baseline runs, and in the latest UDP samples."""
+        """Return the network messages of the baseline runs, and of the latest sampled datagrams."""
         in_datagrams = [] if self._attachment is None else self._taps.recent_messages()
         return list(chain(*self._baseline_messages.values(), in_datagrams))
 
     def owners(self) -> Sequence[str]:
-        """Return an empty list of service names, so that a flip's field may name any service.
+        """Return the service names with which the field of a bit flip may begin; empty means any.
 
-        A field may begin with the name of a service, and messages can be about any service.
+        The result is always empty, since a network message can be about any service.
         """
         return ()
 

@@ -52,9 +52,10 @@ class DrillCommands:
         return _first_failure(self._prepare(key, commands))
 
     def start(self, key: str, commands: Mapping[str, str]) -> Future[str]:
-        """Start backup or restore commands in the background, and return a future of the result.
+        """Start the user's backup or restore commands in the background, and return a future.
 
-        The result is that of `run`. The commands end when the copy is removed, at the latest.
+        Its result is the first failure, or "". The commands end when the copy is removed, at the
+        latest.
         """
         steps = self._prepare(key, commands)
         result: Future[str] = Future()

@@ -1,4 +1,4 @@
-"""The containers of a copy that a drill works with: its services, and those of jobs."""
+"""The containers of a copy that a test of a backup uses: its services and its one-off jobs."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class DrillContainers:
         self._with_files: dict[str, str] = {}
 
     def require(self, names: Collection[str]) -> None:
-        """Raise VolumeRefusedError if a container that a backup's test needs is not in the copy."""
+        """Raise VolumeRefusedError if the copy lacks a service that is needed to test a backup."""
         for service in sorted(set(map(service_of, names)).difference(self._model)):
             reason = self._copy.left_out.get(service)
             raise VolumeRefusedError(
@@ -46,9 +46,9 @@ class DrillContainers:
             )
 
     def mounts_of(self, name: str) -> ContainerMounts:
-        """Return those of a container's mounts that belong to the copy, and not to the original.
+        """Return a container's mounts of the copy's own volumes, for a test of a backup.
 
-        A read-only volume may be the user's, and is then left out.
+        A read-only volume may belong to the original, and is then left out.
         """
         id = self._id_of(name)
         self._copy.require_separation(id)

@@ -1,4 +1,4 @@
-"""The restore drill of a compose application: back up, lose the data, and restore it."""
+"""Test the backup of a compose application: back up, erase the data, and restore it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ from straybit_faults.names import suggest_alternatives
 
 
 class ContainerBackups(Backups):
-    """A factory of backup-and-restore tests, for the entries of `backups` in a description."""
+    """Creates the tests that back up, erase and restore data, one for each described backup.
+
+    The user describes the backups under `backups`.
+    """
 
     def __init__(self, system: ComposeSystem) -> None:
         self._system = system
@@ -155,9 +158,9 @@ class ContainerDrill(Examiner):
             raise VolumeRefusedError("its `folder` is on no disk that straybit can fill")
 
     def _leave_out_survivors(self) -> None:
-        """Keep a backup's test from checking the files that it does not erase before the restore.
+        """Exclude from the verification of a restore the files that were never erased.
 
-        They would otherwise count as restored.
+        They would otherwise count as restored from the backup.
         """
         spared = {}
         for name in self._services.names:
@@ -183,7 +186,10 @@ class ContainerDrill(Examiner):
     # -- the backup --------------------------------------------------------------------------------
 
     def prepare_store(self) -> str:
-        """Prepare the stores for a backup, and note their health and which files already exist."""
+        """Prepare the stores for a backup, and record the state that a restore is compared with.
+
+        That is which of their health checks pass, and which data and backup files exist already.
+        """
         with self._explaining():
             self._revival.learn()
             self._folders.mark()
@@ -219,13 +225,13 @@ class ContainerDrill(Examiner):
             return self._folders.inspect_backups()
 
     def describe_archive(self) -> str:
-        """Return what a store's leader says is wrong with the archiving of its write-ahead log."""
+        """Return the error that a store reports for the archiving of its write-ahead log, or ""."""
         return self._stores.describe_archive()
 
     def interrupt(self) -> None:
-        """Kill the stores in the middle of a backup.
+        """Kill the stores' containers, to interrupt a running backup.
 
-        If there is no store, kill all containers whose data the backup is for.
+        If the backup covers no store, kill all containers whose data it covers.
         """
         with self._explaining():
             halt(self._services, self._scope.stores or self._scope.victims)
@@ -245,9 +251,9 @@ class ContainerDrill(Examiner):
             halt(self._services, self._scope.victims)
 
     def lose_data(self, pattern: str) -> Loss:
-        """Erase the services' data after a backup, and replace their containers.
+        """Erase the services' data to test its backup, and give them new containers.
 
-        Return what was lost.
+        Return how much data each node has lost, and where.
         """
         with self._explaining():
             is_unseen = self._scope.settings.restore_files and pattern
@@ -290,10 +296,11 @@ class ContainerDrill(Examiner):
         return self._runner.run("restore", commands)
 
     def _is_empty(self, store: str) -> bool:
-        """Return whether a store whose data was erased will start empty, before it is restored.
+        """Return whether an erased store will start without data during the restore of a backup.
 
-        If only one store is tested, `restore_files` may have put a file where its first start
-        looks. So with that command, such a store never counts as empty.
+        The user's `restore_files` command may already have put back files that the store reads at
+        its start. If only one store is tested, it therefore never counts as empty with that
+        command.
         """
         if self.is_whole:
             return not self._folders.count_new_files([store])
@@ -310,7 +317,7 @@ class ContainerDrill(Examiner):
             self._revival.restart()
 
     def check_servers(self) -> list[Problem]:
-        """Run the stores' healthchecks that passed before the backup, and return the failures."""
+        """Rerun the stores' Docker health checks that passed before the backup; return failures."""
         return self._revival.check_servers()
 
     @override

@@ -24,9 +24,9 @@ BLOCK_BYTES = 4096
 
 @dataclass
 class ContainerMounts:
-    """The mounts of one container.
+    """The volumes and writable mount points of one container, for a test of a backup.
 
-    `paths` has the volume at each mount point, followed by any `subpath`.
+    `paths` maps each mount point to its volume's name, followed by any `subpath`.
     """
 
     paths: dict[str, PurePosixPath] = field(default_factory=dict)
@@ -42,10 +42,10 @@ class _Folder(NamedTuple):
 
 
 class StoreFolders:
-    """The folders that a test of a backup erases, and those with the backups, which it spares.
+    """The data folders that a test of a backup erases, and the backup folders that it keeps.
 
-    `mounts` are by container, and `names` are the folders that are spared.
-    Methods raise VolumeRefusedError and EngineError.
+    `mounts` has the mounts of each container, and `names` the paths of the folders to keep. Methods
+    raise VolumeRefusedError and EngineError.
     """
 
     agent: AgentProcess
@@ -59,7 +59,7 @@ class StoreFolders:
 
     @property
     def volumes(self) -> set[str]:
-        """The volumes that a helper container must mount to inspect data and backups."""
+        """The names of the volumes with data or backups, which a test of a backup must inspect."""
         return {path.parts[0] for path in self._all_paths}
 
     @property
@@ -80,9 +80,9 @@ class StoreFolders:
         return folders
 
     def doom_store(self, data_points: Mapping[str, Collection[str]]) -> None:
-        """Choose which of a store's mounts to erase before a restore.
+        """Mark a store's data volumes for erasure, to test restoring its backup.
 
-        These are the mounts in `data_points` that contain no backup folder.
+        These are the mounts in `data_points`, except any that contains a folder with backups.
         """
         kept = {folder.mount for folder in self._kept}
         for name, points in data_points.items():
@@ -97,9 +97,10 @@ class StoreFolders:
                 )
 
     def doom_all(self, names: Collection[str]) -> list[str]:
-        """Select the containers' writable mounts, except backups, to be erased before a restore.
+        """Mark all writable volumes of some containers for erasure, to test restoring a backup.
 
-        Return the containers that have nothing but a backup folder to write to.
+        The folders that hold the backups are kept. Return the containers that can write to nothing
+        else.
         """
         for folder in self._kept:
             if any(one.name == folder.name and one.path != folder.path for one in self._kept):
@@ -127,7 +128,7 @@ class StoreFolders:
         return bool(self._data.get(name))
 
     def find_kept(self, name: str) -> list[str]:
-        """Return the paths at which a container sees a backup folder, or a part of one."""
+        """Return the paths at which a container mounts a folder with backups, or part of one."""
         places = []
         for point, path in self._mounts[name].paths.items():
             for folder in self._kept:
@@ -213,7 +214,7 @@ class StoreFolders:
         return ""
 
     def erase_data(self) -> dict[str, str]:
-        """Erase the data before a restore, and return what each container has lost, if anything."""
+        """Erase the data volumes to test a restore; describe what each container has lost."""
         paths = {path for data in self._data.values() for path in data.values()}
         sizes = {path: self._measure(path).size for path in paths}
         kept = tuple(str(folder.path) for folder in self._kept)
@@ -227,9 +228,9 @@ class StoreFolders:
         return losses
 
     def count_new_files(self, names: Collection[str]) -> int:
-        """Count the files that a restore has put into the erased mounts of the given containers.
+        """Count the files that restoring a backup has put into some containers' erased volumes.
 
-        Only files that are newer than the last call of `mark` count.
+        Only files that have appeared since the last call of `mark` count.
         """
         paths = {path for name in names for path in self._data[name].values()}
         return sum(self._measure(path).new_files for path in paths)

@@ -1,4 +1,4 @@
-"""Let compose replace and start the victims of a disaster, and see whether they work."""
+"""Recreate and start the containers whose data was erased to test a backup, and check them."""
 
 from __future__ import annotations
 
@@ -30,7 +30,8 @@ An empty server may lack a login or a peer until the restore.
 class Revival:
     """Recreates, starts and checks the containers whose data was erased to test a backup.
 
-    `answers` tells whether each store answers at all. Methods raise BackendError.
+    The function `answers` returns whether all of the stores respond to a request. Methods raise
+    BackendError.
     """
 
     def __init__(
@@ -54,15 +55,15 @@ class Revival:
         self._after_restart: Sequence[str] = ()
 
     def learn(self) -> None:
-        """Note which of the stores' healthchecks pass before a backup is tested.
+        """Record which stores pass their Docker health check before their backup is tested.
 
-        A later failure of the others would prove nothing.
+        If a check fails already, its failure after the restore would prove nothing.
         """
         health = self._system.health
         self._healthy = [name for name in self._scope.stores if not health.own_failure_of(name)]
 
     def check_servers(self) -> list[Problem]:
-        """Run the stores' healthchecks that passed before the backup, and return the failures."""
+        """Rerun the stores' Docker health checks that passed before the backup; return failures."""
         running = filter(self._services.running, self._healthy)
         return list(filter(None, map(self._system.health.own_failure_of, running)))
 
@@ -77,9 +78,10 @@ class Revival:
             self._compose.create(names)
 
     def start_stores(self) -> None:
-        """Start the stores whose backup is tested, and the user's proxies for them, if stopped.
+        """Start the stopped stores whose backup is tested, and the user's proxies in front of them.
 
-        An error of `up` is left to the probes, since a healthcheck may need the restored data.
+        An error of `docker compose up` is ignored, since a health check may need the restored data.
+        The probes that follow find any real failure.
         """
         names = [*self._scope.stores, *self._scope.proxies]
         if stopped := [one for one in self._services.with_guests(names) if self._has_ended(one)]:
@@ -89,7 +91,7 @@ class Revival:
         return self._services.status(name) not in ("running", "paused")
 
     def await_stores(self) -> None:
-        """Wait for the stores to start during a restore.
+        """Wait for the stores to start during the restore of a backup.
 
         The wait ends when they are healthy, have answered for a while, or one is down for good.
         """
@@ -110,10 +112,10 @@ class Revival:
 
     @contextmanager
     def without_application(self) -> Iterator[str]:
-        """Pause the services that use the stores, so that they see no half-restored data.
+        """Pause the services that use the stores during a `with` block that restores a backup.
 
-        This lasts for a `with` block. An operator would do the same.
-        Yield a client that keeps running because it runs the restore, or an empty string.
+        They then see no half-restored data. An operator would do the same. A container that runs a
+        restore command keeps running. Yield the name of one such container, or an empty string.
         """
         services, scope = self._services, self._scope
         running = [name for name in scope.clients if services.running(name)]
@@ -138,7 +140,7 @@ class Revival:
             self.start_stores()
 
     def await_application(self) -> Sequence[str]:
-        """Wait until the application works, and return the problems that remain."""
+        """Wait until the application works on data restored from a backup; return any problems."""
         system, timeout_s = self._system, self._services.start_timeout_s
         since = LIVE.now()
 
@@ -157,9 +159,9 @@ class Revival:
             )
 
     def restart(self) -> None:
-        """Restart the stores and their callers after a restore, and note what then fails.
+        """Restart the stores and their callers after restoring a backup, and record any problems.
 
-        The stores start first, since the order of a start is for other tests to judge.
+        The stores start first, since other tests cover the order in which services start.
         """
         scope = self._scope
         names = self._services.with_guests([*scope.stores, *scope.dependents])
@@ -171,7 +173,7 @@ class Revival:
         self._after_restart = self.await_application()
 
     def find_obstacle(self) -> Cause | None:
-        """Return a likely reason why a service does not work after a backup was restored."""
+        """Return a likely reason why a service fails after a backup was restored, or None."""
         if self._after_restart:
             return backups.restore_breaks_start()
         if not self._scope.is_whole:

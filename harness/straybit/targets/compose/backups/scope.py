@@ -1,4 +1,4 @@
-"""Which containers a disaster hits, and which must stay away from its restore."""
+"""Which containers a test of a backup erases, and which must pause during the restore."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from straybit.targets.compose.system.host import ComposeHost
 class DisasterScope:
     """The containers that take part in the test of one backup, and the role of each.
 
-    The backup is an entry of `backups`. `victims` are the containers that lose their data.
+    The backup is an entry of `backups` in the description. `victims` are the containers whose data
+    is erased before the restore.
     """
 
     def __init__(self, host: ComposeHost, name: str) -> None:
@@ -46,21 +47,24 @@ class DisasterScope:
 
     @property
     def involved(self) -> list[str]:
-        """The containers whose data is erased, and those that run backup or restore commands."""
+        """The containers that a test of a backup erases, or runs backup or restore commands in."""
         runners = self.runners("backup", "restore_files", "restore")
         return list(dict.fromkeys([*self.victims, *runners]))
 
     def spare(self, keepers: Collection[str]) -> None:
-        """In a backup's test, spare the containers that only store backups from being erased.
+        """Exempt the containers that only hold backups from the erasure that tests a restore.
 
-        They stand for another machine.
+        They play the part of a backup server on another machine.
         """
         needed = {*self.runners("backup", "restore_files", "restore"), *self.clients}
         self.victims = [name for name in self.victims if name in needed or name not in keepers]
 
     @property
     def stores(self) -> list[str]:
-        """The stores' containers among those that are erased. They must run for `restore`."""
+        """The containers of the stores whose data is erased to test a backup.
+
+        They must be running when the user's `restore` command runs.
+        """
         if not self.is_whole:
             return list(self.victims)
         return [name for name in self.victims if is_store(self._services, name)]
@@ -92,9 +96,9 @@ class DisasterScope:
         return [name for name in others if service_of(name) in callers]
 
     def find_volumes_of_jobs(self, copy: ApplicationCopy) -> Iterator[tuple[str, str]]:
-        """Yield each volume that only a finished one-off service can write to.
+        """Yield each finished one-off service with each volume that only such services can write.
 
-        Each item has the name of that service, and then the volume.
+        A test of a backup does not erase those volumes.
         """
         model = copy.model_with_profiles()["services"]
         running = set(map(service_of, self._services.names))

@@ -27,17 +27,17 @@ from straybit.targets.compose.description.callers import ANY, SUBSCRIBE, Page
 STEADY_S = 3.0
 """How long a container without any other check must have been running. It may be about to exit."""
 MIN_SAVING_S = 1.0
-"""About how long it takes to find out which requests a page causes."""
+"""About how long it takes to find out which requests to stores a web page causes."""
 
 
 class ServiceCheck:
     """Checks whether one container of a caller works, in three steps.
 
-    The steps are the `find_` methods, in order: it runs and listens, its health check and web pages
-    work, and it uses its stores. They raise BackendError.
+    Its `find_` methods check in turn that the container runs and listens, that its health check and
+    web pages work, and that it sends requests to its stores. They raise BackendError.
 
     `gaps` has a reason for each thing that could not be checked. `new_titles` has a gap for each
-    page to which a new image has given another title.
+    web page whose title has changed with a new image of the service.
     """
 
     def __init__(
@@ -94,7 +94,11 @@ class ServiceCheck:
     # -- it answers --------------------------------------------------------------------------------
 
     def find_failures(self) -> list[Problem]:
-        """Return a problem if a caller's health check fails, or a web page of it has changed."""
+        """Return a problem if a caller fails its health check, or serves a web page wrongly.
+
+        A page is wrong if it cannot be fetched, or if its reply differs from the one without a
+        fault.
+        """
         if failure := self._health.failure_of(self.name):
             return [failure]
         for page in self.settings.pages:
@@ -116,10 +120,10 @@ class ServiceCheck:
         return f"{self.name} answers GET {page.path} with {change}" if change else ""
 
     def _describe_change(self, page: Page, answer: PageAnswer) -> str:
-        """Describe how a web page differs from its reply without a fault, or return "".
+        """Describe how a web page's reply differs from the one without a fault, or return "".
 
-        If the container has a new image, another title may be a new wording, or the page of an
-        installer. Only the user can tell, so that is recorded as a gap.
+        If the container has a new image, a changed title may be harmless new wording, or may mean
+        that an installer is shown. Only the user can tell, so that is recorded as a gap.
         """
         if baseline := self._baselines_by_image.get(self._image, {}).get(page):
             return baseline.describe_change(answer)
@@ -167,9 +171,10 @@ class ServiceCheck:
             )
 
     def _name_unchecked_sites(self) -> None:
-        """Record a gap for each service behind a reverse proxy that no probed web page reaches.
+        """Record a gap for each service behind a reverse proxy that none of the probed pages tests.
 
-        Only a page whose usual reply is known shows that the proxy reaches the service behind it.
+        A web page only shows that the proxy reaches a service if its reply without a fault is
+        known.
         """
         sites = (self._client.site_of(self.name, page) for page in self._baselines)
         checked = {site.service for site in sites if site}
@@ -189,10 +194,10 @@ class ServiceCheck:
     # -- it uses its stores ------------------------------------------------------------------------
 
     def learn_healthcheck(self, visit_pages: Callable[[], None]) -> None:
-        """Find out, once, which store requests a container's Docker `healthcheck` sends itself.
+        """Find out, once, which requests to stores come from a container's Docker `healthcheck`.
 
-        Those do not show that the service works. A request that a web page causes, too, counts as
-        the service's.
+        Those are no evidence that the service itself works. A request that the service also sends
+        to serve a web page does count as evidence.
         """
         if self._proof.of_healthcheck is not None or not self.settings.requests:
             return
@@ -204,17 +209,19 @@ class ServiceCheck:
         self._proof.of_healthcheck = trace
 
     def learn_requests(self, visit_pages: Callable[[], None]) -> None:
-        """Learn which store requests a newly started caller sends when its pages are visited.
+        """Learn which requests a newly started caller sends to its stores to serve its web pages.
 
-        So soon after a start, no other request counts as proof that it works.
+        Its other early requests may only be part of its start-up, and are no evidence that it
+        works.
         """
         if LIVE.now() < self.started_at + START_S - MIN_SAVING_S:
             self._proof.add_usual(self._traffic.find_caused(self.name, visit_pages))
 
     def trust_healthcheck(self, since: float) -> None:
-        """Let a caller's `healthcheck` supply the required store requests that nothing else sends.
+        """Count a `healthcheck`'s requests to a store if its caller sends none of that kind itself.
 
-        Those usually do not count as proof that the caller works, so each is recorded as a gap.
+        This applies to the kinds of request that the description expects. Such requests are weak
+        evidence that the caller works, so each kind is recorded as a gap.
         """
         for store, kinds in self.settings.requests.items():
             own = self._working_kinds(store, since)
@@ -227,10 +234,11 @@ class ServiceCheck:
                 )
 
     def find_missing_requests(self, since: float, *, may_close: bool = True) -> list[Problem]:
-        """Return a problem for each store to which a caller has not sent its required requests.
+        """Return a problem for each store that a caller does not use as the description says.
 
-        Only requests that began after `since` and succeeded count. A connection that bypasses
-        straybit's proxies is closed if `may_close` allows it, and otherwise taken as proof.
+        The description lists kinds of request, such as reads. Only requests that began after
+        `since` and succeeded count. A connection that bypasses straybit's proxies is closed if
+        `may_close` allows it, and otherwise counts as use of the store.
         """
         problems = {store: self._find_missing(store, since) for store in self.settings.requests}
         if any(problems.values()) and self._traffic.has_gap:
@@ -267,19 +275,19 @@ class ServiceCheck:
         return Problem(kind, line, self.name)
 
     def _has_shown_all(self, store: str, since: float) -> bool:
-        """Return whether a caller is already known to have sent a store all required requests.
+        """Return whether a caller has sent a store each kind of request that the description lists.
 
-        Only the traffic parsed so far counts. A subscription in it does not, since it may have
-        ended.
+        Only the traffic parsed so far counts. A subscription to a broker does not, since it may
+        have ended.
         """
         shown = self._kinds_in(self._traffic.log, store, since) - {SUBSCRIBE}
         return shown.issuperset(self.settings.requests[store])
 
     def _describe_others(self, store: str, since: float, working: set[str]) -> Iterator[str]:
-        """Describe the requests that a caller did send to a store, when a required kind is missing.
+        """Describe a caller's other requests to a store, to explain why an expected one is missing.
 
-        An error of an unspecific request is left out if another request has succeeded: many clients
-        begin with an optional request that older servers refuse.
+        If any request has succeeded, the errors of requests of no particular kind are left out.
+        Many client libraries begin with an optional request that older servers refuse.
         """
         traffic = self._traffic
         callees = traffic.nodes_of(self.services_of(store))

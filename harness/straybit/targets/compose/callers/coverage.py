@@ -1,4 +1,4 @@
-"""The services and the uses of stores that a description does not check. No I/O."""
+"""Find the services, and their uses of stores, that no probe of a description covers. No I/O."""
 
 from __future__ import annotations
 
@@ -17,11 +17,13 @@ def describe_unchecked(
     only_running: Collection[str],
     written: Collection[tuple[str, str]] = (),
 ) -> Iterator[str]:
-    """Yield a sentence for each service, or its use of a store, that no probe covers.
+    """Yield a warning for each service whose recovery from a fault the probes cannot fully see.
+
+    An example is a service that uses a store, although no probe checks that it does so again.
 
     `services` are those that are neither stores nor their proxies. For those in `only_running`, the
-    probes only see that they run, unless a write passes through them. `written` has each service
-    with each store that it uses for a write through the application.
+    probes only see that they run, unless one of the workload's writes passes through them.
+    `written` has each pair of a service and a store through which those writes pass.
     """
     links = [link for link in links if (link.caller, link.callee) not in written]
     passed = {service for service, _ in written}

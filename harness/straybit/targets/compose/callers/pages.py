@@ -92,9 +92,9 @@ class PageClient:
 
     @cached_property
     def sites(self) -> list[Site]:
-        """The routes on which the application's reverse proxies reach running services.
+        """The routing rules by which the application's reverse proxies reach running services.
 
-        They come from the labels, which only the original has, and not a copy.
+        They are read from the original's compose configuration, since a copy lacks its labels.
         """
         services = self._services
         application = services.copy.original if services.copy else services.application
@@ -102,14 +102,17 @@ class PageClient:
         return [one for one in find_sites(application.model) if {one.proxy, one.service} <= running]
 
     def site_of(self, container: str, page: Page) -> Site | None:
-        """Return the route that a web page's request takes if the container is a reverse proxy."""
+        """Return the routing rule by which a reverse proxy's container forwards a page's request.
+
+        Return None if the container is no reverse proxy, or has no rule for that web page.
+        """
         return site_of(self.sites, service_of(container), page)
 
     def is_from_proxy(self, container: str, page: Page, answer: PageAnswer) -> bool:
         """Return whether an HTTP reply comes from a reverse proxy, and not the service behind it.
 
         That is so for a redirection to HTTPS, and for any reply that the proxy also gives to a URL
-        outside the route.
+        that it does not route to that service.
         """
         if (site := self.site_of(container, page)) is None:
             return False
@@ -136,9 +139,9 @@ class PageClient:
     # -- ports and connections ---------------------------------------------------------------------
 
     def published_ports(self, service: str) -> dict[int, int]:
-        """Return a service's published ports on the user's machine, by the container's port.
+        """Map each published TCP port inside a service's container to its port on the host.
 
-        If the engine chooses the number, the container's port stands for it.
+        If Docker chooses the host's port, the container's port number is used in its place.
         """
         entries = self._services.application.model["services"][service].get("ports") or ()
         tcp = [entry for entry in entries if entry.get("protocol", "tcp") == "tcp"]

@@ -30,9 +30,10 @@ _Connection = tuple[str, int]
 def trace_of(
     log: RequestLog, caller: str, periods: Sequence[tuple[float, float]]
 ) -> ConnectionTrace:
-    """Return the requests that a caller sent in every given time span, on short-lived connections.
+    """Count the requests that a caller sends on the new connections of a repeated action.
 
-    Such a connection began and ended within the span.
+    `periods` has the time span of each run of the action, such as a health check. A request counts
+    if it was sent in every span, on a connection that began and ended within that span.
     """
     by_connection = _by_connection(log.requests(caller, since=-math.inf))
     closed = [own for connection, own in by_connection.items() if not log.is_open(connection)]
@@ -47,9 +48,10 @@ def trace_of(
 def find_caused_shapes(
     requests: Sequence[Request], visits: Sequence[tuple[float, float]]
 ) -> set[str]:
-    """Return the kinds of request that occur in every given time span, and never outside them.
+    """Return the requests to stores that a repeated action, such as loading a page, causes.
 
-    Each kind is given as a shape: the request's text without ids and numbers.
+    Those occur in each of the time spans in `visits`, and never outside them. Each is given as a
+    shape: the request's text without ids and numbers.
     """
     by_visit = [{one for one in requests if began <= one.began <= ended} for began, ended in visits]
     uncaused = set(requests).difference(*by_visit)
@@ -60,8 +62,8 @@ def find_caused_shapes(
 class RequestProof:
     """Decides which of a container's requests to its stores prove that the service works.
 
-    Requests of its Docker `healthcheck` do not. Until `of_healthcheck` says which those are, all
-    its connections count as the service's own.
+    Requests that its Docker `healthcheck` sends do not. Until the attribute `of_healthcheck` has
+    been set to those requests, all of the container's connections count as the service's own.
     """
 
     def __init__(self) -> None:
@@ -69,19 +71,20 @@ class RequestProof:
         self._usual_shapes: set[str] = set()
 
     def add_usual(self, shapes: Iterable[str]) -> None:
-        """Accept requests to a store with the given shapes as proof that their sender works.
+        """Record patterns of requests to a store that a service sends in its normal work.
 
-        They count even right after its start. A shape is a request's text without its ids and
-        numbers.
+        Such a request shows that the service works, even right after its start. Each pattern (a
+        shape) is a request's text without its ids and numbers.
         """
         self._usual_shapes.update(shapes)
 
     def select(
         self, log: RequestLog, caller: str, *, started: float, trusts_healthcheck: bool = False
     ) -> Callable[[Request], bool]:
-        """Return a predicate that says whether a request to a store proves that a caller works.
+        """Return a function that tells whether a caller's request to a store shows that it works.
 
-        `started` is the time of the caller's last start.
+        Requests of its start-up do not, nor by default those of its health check. `started` is the
+        time of the caller's last start.
         """
         requests = log.requests(caller, since=-math.inf)
         foreign = set() if trusts_healthcheck else self._find_healthchecks(requests)

@@ -18,7 +18,10 @@ from straybit_faults.operation import OperationKind
 from straybit_faults.wire import Direction
 
 SETTLE_S = 0.2
-"""How long a call must be silent before it counts. An error may follow its first reply."""
+"""How long a request must have had no new message to count as finished.
+
+An error may follow its first reply.
+"""
 MAX_OPEN_S = 60.0
 MAX_KEPT = 500
 """How many requests are kept of each kind and link."""
@@ -78,7 +81,7 @@ class RequestLog:
         )
 
     def add(self, capture: Capture, *, now: float) -> None:
-        """Add newly captured network traffic, and log each request that has finished."""
+        """Take newly captured traffic between services, and record each finished request."""
         for message in capture.messages:
             self._connections[message.link, message.connection].add(message)
         closed = {(end.link, end.connection): end.by for end in capture.closed}

@@ -1,4 +1,4 @@
-"""Watch what the application's services ask of their stores."""
+"""Record and parse the requests that the application's services send to their stores."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class CallerTraffic:
         """Whether the proxies have dropped traffic unread, so that some is unreadable now."""
 
     def read(self, since: float = -math.inf) -> RequestLog:
-        """Parse the newly recorded traffic, and return the log of the callers' requests so far.
+        """Parse the proxies' newly recorded traffic, and return the callers' requests so far.
 
         Some of the requests before `since` may be left out.
         """
@@ -97,10 +97,10 @@ class CallerTraffic:
         return {link.callee for link in links if link.caller == service_of(container)}
 
     def trace(self, container: str, action: Callable[[], object]) -> ConnectionTrace:
-        """Return the requests that a container sends on short-lived connections during `action`.
+        """Run `action` a few times, and count the requests on the connections that it opens.
 
-        This runs the action a few times. Such a connection only lasts for one run, like that of a
-        health check.
+        These are a container's connections to its stores that last for only one run, like those of
+        a health check.
         """
         periods = []
         for _ in range(TRACED_RUNS):
@@ -111,10 +111,10 @@ class CallerTraffic:
         return trace_of(self.read(), self.node_of(container), periods)
 
     def find_caused(self, container: str, action: Callable[[], object]) -> set[str]:
-        """Find the store requests that `action` makes a container send, by running it repeatedly.
+        """Run `action` a few times, to find the requests to stores that it makes a container send.
 
-        They are those that come during each run, and never in the pause after it, which is at least
-        as long. They are given as shapes, without ids and numbers.
+        Those come during each run, and never in the pause after it, which is at least as long. Each
+        is given as a shape: the request's text without ids and numbers.
         """
         periods = []
         for _ in range(TRACED_RUNS):
@@ -131,11 +131,11 @@ class CallerTraffic:
 def without_ended(
     events: Sequence[TrafficEvent], since: float, *, is_known: Callable[[tuple[str, int]], bool]
 ) -> list[TrafficEvent]:
-    """Drop the recorded traffic of the connections that began and ended before `since`.
+    """Filter out the recorded traffic of the connections that had ended before the time `since`.
 
-    If an application opens a connection for each web page, parsing those can take longer than the
-    recovery itself. A connection that `is_known` stays, or it would count as open for ever. It has
-    another `open` event if its link is recorded anew.
+    If an application opens a connection for each web page, parsing them all can take longer than
+    its recovery from a fault. A connection that was parsed before (`is_known`) is kept, or its end
+    would be missed. Such a connection gets a second `open` event if its link is recorded anew.
     """
     early = [event for event in events if event.t < since]
     opened = {(one.proxy, one.connection) for one in early if one.event == "open"}

@@ -1,4 +1,4 @@
-"""Whether the `callers` of the description work, and the visitor is served.
+"""Check that the description's `callers` work, and that the visitor's requests succeed.
 
 Theory of operation.
 The proxies record their links to the stores, and can read a connection only from its first byte.
@@ -51,10 +51,10 @@ _PROBE = "callers"
 
 
 class CallerWatch:
-    """Checks that the callers work and that the visitor's requests succeed, in and before trials.
+    """Checks before and during trials that the callers work, and the visitor's requests succeed.
 
-    Each function in `visits` replays a recorded visit in a session that began after the given time,
-    and returns what fails. Methods raise BackendError and ProxyError.
+    Each function in `visits` replays one recorded visit, with a login that is newer than the time
+    passed to it, and returns any failure. Methods raise BackendError and ProxyError.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class CallerWatch:
 
     @cached_property
     def _checks(self) -> list[ServiceCheck]:
-        """The objects that probe each caller's container, in the order in which they run.
+        """One checker for each container of a caller, in the order in which they are probed.
 
         A service comes after those that it calls. A consumer of a queue comes last, since it has
         nothing to acknowledge while its producer fails.
@@ -147,7 +147,8 @@ class CallerWatch:
     def prepare(self) -> None:
         """Get the callers working before a trial, and learn the usual replies of their web pages.
 
-        Those that an earlier fault has broken for good are left out, so that the rest is tested.
+        A caller that an earlier fault has broken for good is left out of the trial, so that the
+        others are still tested.
         """
         since = LIVE.now() - RECENT_S
         if self._needed and self._record_links():
@@ -174,7 +175,8 @@ class CallerWatch:
     def _record_links(self) -> bool:
         """Start recording the traffic from callers to their stores.
 
-        Return whether any open connections had to be closed for that.
+        The proxy can only parse a connection from its first byte, so the open ones on newly
+        recorded links are closed. Return whether there were any such links.
         """
         links, traffic = self._recorder, self._traffic
         pairs = {
@@ -243,9 +245,9 @@ class CallerWatch:
     # -- after its faults --------------------------------------------------------------------------
 
     def probes(self, since: float) -> list[HealthProbe]:
-        """Return the probes that tell whether each caller works again.
+        """Return the probes that tell whether each caller works again after a fault.
 
-        `since` is the time from which their stores have worked.
+        `since` is the time at which the stores had recovered.
         """
         checks = [check for check in self._needed if check.name not in self._broken]
         probes = [self._probe(one, one.find_absence, is_symptom=one.is_telling) for one in checks]
@@ -281,8 +283,8 @@ class CallerWatch:
     def _find_missing_requests(self, check: ServiceCheck, since: float) -> list[Problem]:
         """Return a problem for each store that a caller has not used again after a fault.
 
-        This is the caller's last probe. If a restarted service is known to break when a connection
-        is closed, its connections are left open.
+        This is the last of the caller's probes. It may close connections that bypass straybit's
+        proxy, except for a restarted service that is known not to recover from a closed connection.
         """
         is_new = check.started_at > self._prepared_at
         is_fragile = service_of(check.name) in self._services.fragile
@@ -292,7 +294,7 @@ class CallerWatch:
 
     @contextmanager
     def also_checking(self, find_problems: Callable[[str], list[Problem]]) -> Iterator[None]:
-        """During the block, add a last probe for each caller, run if its other probes pass."""
+        """Add a probe for each caller during the block, which runs if its other probes pass."""
         self._last_checks.append(find_problems)
         try:
             yield
@@ -300,9 +302,10 @@ class CallerWatch:
             self._last_checks.remove(find_problems)
 
     def behind(self, name: str) -> list[str]:
-        """Return a container's name, and those of the callers' containers that it calls.
+        """Return the name of a container, followed by the containers that it calls, except stores.
 
-        For a name that stands for the whole application, return all callers.
+        Only the containers of the description's `callers` are added. For a name that stands for the
+        whole application, return all of those.
         """
         callers = [check.name for check in reversed(self._needed)]
         if name not in self._services.names:
@@ -330,9 +333,10 @@ class CallerWatch:
     def describe_unchecked(
         self, services: Collection[str], written: Collection[tuple[str, str]] = ()
     ) -> Iterator[str]:
-        """Yield a sentence for each given service, and each use of a store, that no probe covers.
+        """Yield a warning for each service whose recovery from a fault the probes cannot fully see.
 
-        The links in `written` are covered by the workload's writes through the application.
+        An example is a service that uses a store, although no probe checks that it does so again.
+        The links in `written` need no probe, since the workload's writes pass through them.
         """
         only_running = [check.name for check in self._needed if not check.is_telling]
         description = self._services.description
@@ -345,11 +349,14 @@ class CallerWatch:
         )
 
     def list_new_titles(self) -> list[Gap]:
-        """Return a gap for each web page whose title has changed with a service's new image."""
+        """Return a gap for each web page whose title changed when its service got a new image."""
         return [gap for check in self._needed for gap in check.new_titles.values()]
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a sentence for each thing about the callers that some trials could not verify."""
+        """Yield a sentence for each gap in the probing of the callers, for the report of a run.
+
+        An example is a caller that some trials have left out.
+        """
         yield from (f"{name}, in some trials: {why}" for name, why in self._left_out.items())
         for check in self._needed:
             yield from check.gaps

@@ -31,11 +31,11 @@ It gets what the engine says about the container, and a test for the ids of the 
 
 @dataclass(frozen=True, kw_only=True)
 class CopyVersion:
-    """The content of a copy's compose file, before or after an update.
+    """The content of a copy's compose file, before or after an update of the application.
 
-    In `whole_model`, the services also wait for the one-off jobs, such as migrations, that have
-    finished in the original. `with_jobs` names the services, and the jobs that `docker compose up`
-    would run again.
+    `whole_model` is like `model`, but its services also wait for the one-off jobs, such as
+    migrations, that have finished in the original. `with_jobs` names the services, and the jobs
+    that `docker compose up` would run again.
     """
 
     model: Model
@@ -43,7 +43,7 @@ class CopyVersion:
     with_jobs: Sequence[str]
 
     def with_services_of(self, other: CopyVersion, names: Collection[str]) -> CopyVersion:
-        """Return a copy's compose configuration with the services in `names` taken from `other`."""
+        """Return a copy's compose configuration, with some services from another version of it."""
         return CopyVersion(
             model=_mix(self.model, other.model, names),
             whole_model=_mix(self.whole_model, other.whole_model, names),
@@ -58,12 +58,14 @@ def _mix(old: Model, new: Model, names: Collection[str]) -> Model:
 
 
 class ApplicationCopy(Application):
-    """A copy of an application, which runs as the compose project in `file`.
+    """A copy of the user's application, which runs as a compose project of its own from `file`.
 
-    It starts with the configuration `first_version`. `next_version` has the changes that the next
-    `docker compose up` would make (`next_up`), unless a copy cannot make them. Its `model` also has
-    the description, and the `ports` that the original publishes. Compose gets the `variables` with
-    each command.
+    It starts with the compose configuration `first_version`. `next_version` also has the changes
+    that the next `docker compose up` would make to the original (`next_up`), unless a copy cannot
+    make them.
+
+    Its parsed configuration, `model`, also has the description, and the `ports` that the original
+    publishes. Each compose command gets the environment `variables`.
     """
 
     def __init__(
@@ -157,9 +159,10 @@ class ApplicationCopy(Application):
         self.model = {**self._all_profiles, "services": active}
 
     def begin_with_next(self, services: Collection[str]) -> None:
-        """Make the given services of a copy start out updated, by changing its compose files.
+        """Apply a pending update to some services in a copy's compose files, before any test of it.
 
-        The result becomes the `first_version`, from which later updates begin.
+        The update is what the next `docker compose up` would change. The result becomes the copy's
+        starting configuration, `first_version`.
         """
         self.first_version = self.first_version.with_services_of(self.next_version, services)
         self.next_up = self.next_up.without(services)

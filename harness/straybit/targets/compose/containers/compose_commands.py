@@ -72,7 +72,7 @@ class ComposeCommands:
 
     @contextmanager
     def stopping(self, names: Collection[str]) -> Iterator[None]:
-        """Treat container exits during the block as intended, so that they count as no crash.
+        """Expect containers to exit during the block, so that no exit is reported as a crash.
 
         The block must stop the containers in `names`.
         """
@@ -181,7 +181,7 @@ class ComposeCommands:
         return not any(services.status(name) in STARTED for name in waiting)
 
     def _list_others(self) -> list[str]:
-        """Return the copy's running containers that may be one-off jobs.
+        """Return the copy's running containers that may be one-off jobs, such as migrations.
 
         Those are not under test, and have no restart policy that keeps them up.
         """

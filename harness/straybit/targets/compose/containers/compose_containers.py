@@ -46,9 +46,9 @@ class ComposeContainers(Containers):
     """Stops, starts and watches the containers of a user's application, by name.
 
     `names` lists the containers under test, without one-off jobs that have finished. `say` tells
-    the user of actions that they have not asked for. `may_restart` is as in `Description`. Without
-    `is_attached`, a container that replaces another bypasses straybit's proxies. Methods raise
-    BackendError.
+    the user of actions that they have not asked for. `may_restart` lists the services that the
+    description allows straybit to restart. Without `is_attached`, a container that replaces another
+    bypasses straybit's proxies. Methods raise BackendError.
     """
 
     event_kinds = (*Containers.event_kinds, "create", "destroy")
@@ -119,7 +119,7 @@ class ComposeContainers(Containers):
         self.unread_logs.skip_to_end(self.names)
 
     def forget_finished(self) -> None:
-        """Stop watching the containers that exited before the first fault, such as migrations.
+        """Stop tracking the containers that exited before the first fault, such as migrations.
 
         Tell the user about those that have failed.
         """
@@ -182,7 +182,10 @@ class ComposeContainers(Containers):
         self.details[name] = msgspec.structs.replace(self.details[name], network_settings=addresses)
 
     def admit(self, name: str, id: str) -> None:
-        """Add a new container to those under test. It has no data, so it may be stopped."""
+        """Add the container of a node that joins the cluster to the containers under test.
+
+        It has none of the user's data, so faults may stop it.
+        """
         self.starting(name)
         self.expect_exit(name)
         self._use_container(name, id)
@@ -194,7 +197,7 @@ class ComposeContainers(Containers):
         self.names = [*self.names, name]
 
     def forget(self, name: str) -> None:
-        """Remove a container that was added during a test from those under test, once it exits."""
+        """Stop tracking a container that a test has added, after it has exited."""
         self.names = [other for other in self.names if other != name]
         self._containers = {one: id for one, id in self._containers.items() if one != name}
         self._keepers[name].close()
@@ -256,7 +259,7 @@ class ComposeContainers(Containers):
 
     @override
     def cause(self, name: str, status: int) -> str:
-        """Return the outside cause of a container's exit, if it was not its own failure.
+        """Return what stopped a container from outside, or "" if it has failed by itself.
 
         A failing service may exit with status 0, so any exit counts as a failure
         unless the Docker engine reported that the container was sent a signal.

@@ -1,4 +1,4 @@
-"""The engine's volumes."""
+"""List the volumes of the Docker engine."""
 
 from __future__ import annotations
 

@@ -19,9 +19,10 @@ It passes the signal on to its child, and to no other process.
 
 @dataclass(frozen=True, kw_only=True)
 class FirstProcess:
-    """A container's main process, which gets the stop signal: its program and its children's.
+    """The main process of a container, which gets the signal of `docker stop`.
 
-    `caught` is a bit mask of the signals that it handles.
+    `program` is the name of its program, and `children` has those of its child processes. `caught`
+    is a bit mask of the signals that it handles.
     """
 
     program: str

@@ -164,7 +164,7 @@ class ContainerGroup(ABC):
         return []
 
     def _with_status(self, *words: str) -> list[ContainerSummary]:
-        """Return the started containers whose Docker status text has any of the given words."""
+        """Return the started containers whose `docker ps` status has a word like `unhealthy`."""
         started = self.summaries(*STARTED)
         return [summary for summary in started if any(word in summary.status for word in words)]
 

@@ -42,18 +42,19 @@ class ContainerHealth:
 
     @property
     def _names(self) -> list[str]:
-        """The containers whose health is checked.
+        """The names of the containers that are probed when straybit checks the health of all nodes.
 
-        A node that is meant to be healthy counts even if it has exited before the first test.
+        A container with a `healthy` command is included even if it has exited before the first
+        test.
         """
         services = self._services
         names = dict.fromkeys([*self._first_names, *services.names, *services.description.healthy])
         return [name for name in names if self._counts(name)]
 
     def _counts(self, name: str) -> bool:
-        """Return whether a container is included in the general health check of the nodes.
+        """Return whether a container is probed when straybit checks the health of all nodes.
 
-        Callers and the visitor are not: they have probes of their own, after those of the stores.
+        Callers and the visitor are not. They are probed separately, after the stores.
         """
         services = self._services
         is_dependent = service_of(name) in services.description.callers or services.is_visitor(name)

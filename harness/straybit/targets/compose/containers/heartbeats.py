@@ -49,10 +49,10 @@ class HealthcheckRunner:
         return reason
 
     def needs_heartbeat(self) -> bool:
-        """Return whether a health check consumes a heartbeat, like a file that a worker touches.
+        """Return whether a service's health check passes only once for each of its heartbeats.
 
-        Such a check always fails right after it has passed, and passes again after the service's
-        next heartbeat.
+        An example is a check that deletes a file which a worker touches regularly. It always fails
+        right after it has passed, and passes again after the next heartbeat.
         """
         for _ in range(CONFIRMATIONS):
             has_failed = any(self.run() for _ in range(REPEATS))
@@ -62,10 +62,10 @@ class HealthcheckRunner:
 
 
 class Heartbeats:
-    """Remembers which services have a health check that uses up a sign of life when it passes.
+    """Runs health checks, and waits for those that pass only once for each heartbeat.
 
-    It may delete a file that a worker touches, for example, and so passes only once for each such
-    heartbeat. That is tested when a service's check first passes.
+    An example is a check that deletes a file which a worker touches regularly. Whether a service
+    has such a check is tested when its check first passes.
     """
 
     def __init__(self) -> None:
@@ -75,8 +75,9 @@ class Heartbeats:
     def check(self, service: str, runner: HealthcheckRunner, *, was_healthy: bool) -> str:
         """Run a service's health check, and return why it fails, or an empty string.
 
-        Some checks use up a heartbeat, such as a file that the service touches. Those are given
-        time for the next one. `was_healthy` is Docker's own verdict.
+        Some checks pass only once for each heartbeat, as when they delete a file that the service
+        touches regularly. Those are repeated until the next heartbeat. `was_healthy` is the health
+        status that Docker reports.
         """
         # The engine's own run may just have used up a heartbeat.
         may_need_one = was_healthy and service not in self._has_run

@@ -27,7 +27,8 @@ _DELETED = 2
 class Layer:
     """The changes in a container's writable layer: the files written, added and deleted.
 
-    `old_folders` are those of its image with a change inside. They may have a new owner, too.
+    `old_folders` are the folders from the container's image that contain a change. Their owner may
+    have changed, too.
     """
 
     files: Sequence[str]

@@ -77,9 +77,9 @@ class _ForkCounter:
         return has_grown
 
     def _ask(self) -> list[bytes]:
-        """Read the process counters of a container's cgroup, and return the lines printed.
+        """Read the process counters of a container's cgroup through a shell; return its output.
 
-        They include the replies to earlier readings that came late.
+        The lines include any late replies to earlier requests.
         """
         run = CommandRun(READ_TIMEOUT_S)
         run.output = self._output
@@ -115,14 +115,17 @@ class LimitWatch:
         self._other_limits: list[Callable[[], Iterable[str]]] = []
 
     def watch_also(self, find_reached: Callable[[], Iterable[str]]) -> None:
-        """Add a source of resource limits to watch, besides the containers' own `pids_limit`.
+        """Register a function that reports further resource limits, such as a full private disk.
 
-        `find_reached` describes the limits that are reached at that moment.
+        `find_reached` returns a sentence for each limit that is reached at that moment.
         """
         self._other_limits.append(find_reached)
 
     def reached(self, since: float) -> list[str]:
-        """Return a sentence for each container limit, such as `pids_limit`, hit after `since`."""
+        """Return a sentence for each resource limit that a container has reached after `since`.
+
+        Examples are its `pids_limit` and its `mem_limit`.
+        """
         for name in list(self._counters):
             self.sample(name)
         for find_reached in self._other_limits:
@@ -131,7 +134,10 @@ class LimitWatch:
         return [line for (_, line), at in self._reached_at.copy().items() if at >= since]
 
     def explain_failure(self, name: str, since: float) -> str:
-        """Return the resource limit that a container reached during a failed command, or ""."""
+        """Describe a resource limit that may explain why a command in a container failed, or "".
+
+        That is one which the container has reached after the time `since`.
+        """
         self.sample(name)
         counter = self._counters.get(name)
         if counter is not None and counter.processes is None:
@@ -171,7 +177,11 @@ class LimitWatch:
         return [Limit("mem_limit", size, used)]
 
     def note(self, name: str, line: str) -> None:
-        """Record that straybit's own activity has just hit a container's or a store's limit."""
+        """Record that a resource limit, such as a container's `pids_limit`, has just been reached.
+
+        `line` describes it for the user. straybit's own commands and data count towards such
+        limits.
+        """
         self._reached_at[name, line] = time.monotonic()
 
     def note_oom_kill(self, name: str, at: float) -> None:

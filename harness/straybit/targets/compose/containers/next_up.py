@@ -13,9 +13,10 @@ MAX_NAMED_SETTINGS = 4
 
 @dataclass(frozen=True, kw_only=True)
 class PatchedFiles:
-    """The user's compose files with straybit's suggested fix for some `services` applied.
+    """The user's compose files, patched with a fix that straybit suggests for a failed test.
 
-    `paths` pairs each changed file with its new version.
+    `paths` pairs each changed file with its patched version. `services` are those that the fix
+    changes.
     """
 
     paths: tuple[tuple[str, str], ...]
@@ -96,8 +97,8 @@ class ServiceChange:
 class NextUp:
     """What the next `docker compose up` would change in an application.
 
-    If there are any `gaps`, a copy cannot rehearse these `changes`. `unstarted` has the services
-    without a container, if nothing else would change.
+    If there are any `gaps`, these `changes` cannot be tried out on a copy. `unstarted` has the
+    services without a container, if nothing else would change.
     """
 
     changes: Sequence[ServiceChange] = ()
@@ -105,7 +106,7 @@ class NextUp:
     unstarted: Sequence[str] = ()
 
     def without(self, services: Collection[str]) -> NextUp:
-        """Return the changes left of an update after the given services have been updated."""
+        """Return what `docker compose up` would still change once some services are up to date."""
         changes = [change for change in self.changes if change.service not in services]
         return NextUp(changes=changes, gaps=self.gaps if changes else (), unstarted=self.unstarted)
 

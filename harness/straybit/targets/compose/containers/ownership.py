@@ -76,10 +76,10 @@ def _try_lock(file: IO[str]) -> bool:
 def start(
     application: Application, guardian: Guardian, adjust: Callable[[], None]
 ) -> CreatedVolumes:
-    """Start the application. Cleanup will remove only the containers and volumes that are new.
+    """Start a compose application, and have its new containers and volumes removed after the run.
 
-    If it had no containers, `adjust` can look at new ones before they start, and set its
-    `adjustments`.
+    If it had no containers, `adjust` is called between their creation and their start. It may
+    override compose settings through the application's `adjustments`.
     """
     engine = application.engine
     earlier = frozenset(list_volumes(engine))
@@ -138,7 +138,7 @@ def _cleanup_of(
 
 
 def skip_shutdown(application: Application, guardian: Guardian, created: CreatedVolumes) -> None:
-    """Make the run's cleanup kill the containers at once, if it deletes their data anyway."""
+    """Make the cleanup after a run kill the containers at once, if it deletes their data anyway."""
     if created.removal is not None:
         down = application.compose("down", "--timeout", "0")
         guardian.set_undo(_STOP_UNDO, [Teardown(down, created.removal)])

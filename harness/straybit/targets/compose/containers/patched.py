@@ -10,9 +10,10 @@ from straybit.targets.compose.containers.next_up import PatchedFiles
 
 
 class PatchedApplication(Application):
-    """An application as compose would read it with straybit's suggested fix in its files.
+    """An application whose compose files are patched with a fix that straybit suggests.
 
-    It is only for reading that configuration. Raises EngineError and TargetError.
+    It is never started, and only serves to read the patched configuration. Raises EngineError and
+    TargetError.
     """
 
     def __init__(self, original: Application, patch: PatchedFiles) -> None:

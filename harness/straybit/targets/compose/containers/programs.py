@@ -55,9 +55,9 @@ def guess_store(container: ContainerDetails, lines: Sequence[str] = ()) -> Known
 def await_first_start(application: ContainerGroup, say: Callable[[str], None]) -> None:
     """Wait until each known store has finished the set-up that its image runs at its first start.
 
-    The temporary server of a set-up may pass a `healthcheck`, and has other logins. Also, attaching
-    closes connections, which a job that forms a cluster may not survive. A store that never
-    finishes is reported later.
+    An image may run a temporary server for that, which passes a `healthcheck` but has other logins.
+    Also, attaching straybit's proxy closes connections, which may break a job that forms a cluster.
+    A store that never finishes is reported later.
     """
     probe = _FirstStart(application).find_unready
     if unready := await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=POLL_S):
@@ -66,9 +66,9 @@ def await_first_start(application: ContainerGroup, say: Callable[[str], None]) -
 
 
 def describe_restarted_stores(application: ContainerGroup) -> Iterator[str]:
-    """Yield a line for each store whose container was restarted during its first start.
+    """Yield a warning for each store whose container crashed and restarted during its first start.
 
-    After a crash, an image finds its data folder in use, and skips the rest of its set-up.
+    After such a crash, the image finds files in its data folder, and skips the rest of its set-up.
     """
     for name, summary in application.by_name().items():
         details = application.inspect(summary.id)

@@ -10,7 +10,10 @@ from straybit_faults.client import ProxyServer
 
 
 class ApplicationProxies(Protocol):
-    """The proxies of all links of an application. Methods raise BackendError and ProxyError."""
+    """The interface of straybit's proxies on all links between an application's services.
+
+    Methods raise BackendError and ProxyError.
+    """
 
     @property
     def server(self) -> ProxyServer:
@@ -18,7 +21,7 @@ class ApplicationProxies(Protocol):
 
     @property
     def aims_at_paths(self) -> bool:
-        """Whether the proxy can aim a flip at a named field of a message, not only at bytes."""
+        """Whether the proxy can flip a bit in a named field of a message, not only in raw bytes."""
 
     def callers(self) -> Sequence[str]:
         """Return the services that call others, each after those that it calls."""
@@ -33,7 +36,7 @@ class ApplicationProxies(Protocol):
         """Raise EngineError if a service has called an outside server that faults must spare."""
 
     def close_gaps(self) -> Collection[str]:
-        """Close the connections that were opened while a restarted service had no proxy.
+        """Close the connections that bypass straybit's proxies, as after a service's restart.
 
         Return the services that had opened them.
         """
@@ -44,5 +47,5 @@ class ApplicationProxies(Protocol):
     def gaps(self) -> Collection[str]:
         """Return the services whose traffic may have bypassed the proxies, as after a restart.
 
-        Only the time since the last `close_gaps` counts.
+        This covers the time since the connections that bypass them were last closed.
         """

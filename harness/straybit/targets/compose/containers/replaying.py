@@ -1,4 +1,4 @@
-"""A visit's `Replayer` in the visitor: one process that lasts, and takes calls from any thread."""
+"""Replay a recorded visit from one long-lived process in the visitor, called from any thread."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ _RESULT = msgspec.json.Decoder(Result)
 
 
 class VisitorReplayer:
-    """Replays a user's recorded HTTP requests from a process in the visitor's container.
+    """Replays the HTTP requests of a recorded visit from a process in the visitor's container.
 
-    It has the methods of `Replayer`, which may also raise EngineError. It is thread-safe. `start`
-    launches the process: for the first call, and again if it has exited.
+    It has the methods of `Replayer`, which may also raise EngineError. It is thread-safe. The
+    function `start` launches that process at the first call, and again if it has exited.
     """
 
     def __init__(self, start: Callable[[], ExecStream], setup: Setup) -> None:
@@ -46,24 +46,25 @@ class VisitorReplayer:
         self._call("log_in")
 
     def write(self, id: str) -> dict[str, str]:
-        """Store a unique id in the application, by replaying the recorded `write` requests.
+        """Write a unique id to the application, by replaying a recorded visit's `write` requests.
 
         Return the values that are needed to read it back.
         """
         return self._call("write", id).written
 
     def write_logged_out(self, id: str) -> dict[str, str]:
-        """Replay the recorded `write` requests without being logged in, to try to store an id."""
+        """Try to write an id without a login, by replaying a recorded visit's `write` requests."""
         return self._call("write_logged_out", id).written
 
     def read(self, id: str, written: Mapping[str, str]) -> str:
-        """Read a stored id back by replaying recorded `read` requests; return the last reply."""
+        """Look up a written id by replaying a visit's `read` requests; return the last reply."""
         return self._call("read", id, written).text
 
     def open_pages(self) -> list[int]:
-        """Request a recorded visit's web pages; return the indexes of those that lost old text.
+        """Request the web pages of a recorded visit, and check that they show the expected text.
 
-        Only pages count on which straybit's new writes have pushed the expected text off a list.
+        Return the indexes of the pages on which that text is missing only because straybit's own
+        writes have pushed it off a list.
         """
         return self._call("open_pages").displaced
 

@@ -50,11 +50,11 @@ START_TIMEOUT_S = 60.0
 
 
 class ComposeServices(ComposeContainers):
-    """The running services of an application with straybit's proxies attached, and its description.
+    """Runs the user's commands in an application's running services, and reads their logs.
 
-    It runs the user's commands in them, and reads their logs. For the arguments, see the base
-    class. With `covers_replicas`, the `state` and `reset` commands run in every container of a
-    service. Methods raise BackendError.
+    It also has the application's description, and straybit's proxies on its links. For the
+    arguments, see the base class. With `covers_replicas`, the `state` and `reset` commands run in
+    every container of a service. Methods raise BackendError.
     """
 
     def __init__(
@@ -142,12 +142,12 @@ class ComposeServices(ComposeContainers):
         return any(re.search(rf"\b(?:{program})\b", line) for line in lines)
 
     def known_store(self, name: str) -> KnownStore | None:
-        """Return the store that runs in a container."""
+        """Return which known store, such as PostgreSQL, runs in a container, or None."""
         return store_in(self.processes.get(name, ()))
 
     @property
     def start_timeout_s(self) -> float:
-        """The seconds that the nodes may take to become ready after a normal start."""
+        """The timeout in seconds for the application's services to become ready after a start."""
         stores = filter(None, map(self.known_store, self.names))
         return max([START_TIMEOUT_S, *(store.recovery_budget_s for store in stores)])
 
@@ -198,7 +198,8 @@ class ComposeServices(ComposeContainers):
     def restart_fragile(self, service: str) -> None:
         """Restart a service that has not reconnected to its store, if a restart is allowed.
 
-        It is also noted for another restart at the end of the run.
+        The service is also marked for another restart at the end of the run, when detaching the
+        proxy closes its connections again.
         """
         self.fragile.add(service)
         self.restarts.restart_services([service], "it has not recovered from a closed connection")
@@ -212,7 +213,10 @@ class ComposeServices(ComposeContainers):
     # -- complaints --------------------------------------------------------------------------------
 
     def complaint_for(self, exit: Exit) -> Complaint:
-        """Turn a container's exit into a complaint. Raises EngineError if the host caused it."""
+        """Return a complaint that reports a container's exit, with its last log line.
+
+        Raises EngineError if the exit was caused from outside, and not by the service itself.
+        """
         if exit.host:
             raise EngineError(f"{exit.service}: {exit.host}. Try again.")
         line = self.last_line(exit)
@@ -232,7 +236,10 @@ class ComposeServices(ComposeContainers):
         return ""
 
     def require_logs(self, services: Collection[str], user: str) -> None:
-        """Raise EngineError if one of these services has no log. `user` names what needs it."""
+        """Raise EngineError if Docker keeps no log for one of the given services.
+
+        `user` names the feature that needs the logs, for the error message.
+        """
         if missing := [name for name in self.without_log() if service_of(name) in services]:
             raise EngineError(describe_missing_logs(user, missing))
 
@@ -275,7 +282,8 @@ class ComposeServices(ComposeContainers):
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
         """Learn what the user's `state` commands normally print, from two runs without a fault.
 
-        The result is in `baseline_states`. Raises TargetError if the two outputs are inconsistent.
+        The result is stored in `baseline_states`, for comparison after a fault. Raises TargetError
+        if the two outputs are inconsistent.
         """
         is_reset = bool(self.description.reset)
         self.baseline_states = {
@@ -283,9 +291,9 @@ class ComposeServices(ComposeContainers):
         }
 
     def read_state(self, name: str) -> Counter[str]:
-        """Run the user's `state` command in a container, and count how often each line occurs.
+        """Run the user's `state` command in a container, and count each distinct output line.
 
-        The lines are counted in the same way as in the baseline runs.
+        The counts can be compared with those of the baseline runs.
         """
         return self.baseline_states[name].count(self._print_state(name))
 

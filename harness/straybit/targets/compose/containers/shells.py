@@ -83,8 +83,8 @@ class UserCommand:
 class _Pool:
     """The reusable shells in one container for one kind of user command, such as `healthy`.
 
-    Kinds share no shells, so that a `healthy` that hangs does not end the background jobs of a
-    `reset`.
+    Each kind has its own shells. Otherwise, killing a `healthy` command that hangs could end the
+    background jobs of a `reset` command.
     """
 
     free: list[ContainerShell] = field(default_factory=list)
@@ -170,7 +170,7 @@ class ContainerShells:
     def _container_check(self, name: str) -> Callable[[], None]:
         """Return a function that raises EngineError if a container can run no more commands.
 
-        It ends the wait for a command, as when the container has stopped.
+        It is called while waiting for a command, to end that wait if the container has stopped.
         """
         inspected_at = time.monotonic()
 

@@ -17,10 +17,10 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 
 @dataclass(frozen=True, kw_only=True)
 class StopEffects:
-    """What stopping a container would destroy or affect.
+    """The side effects of stopping a container, such as losing its tmpfs or its published ports.
 
-    `guests` are the application's containers that share its namespaces, and `outsiders` are any
-    other containers that do.
+    `guests` are the application's containers that share its Linux namespaces, and `outsiders` are
+    any other containers that do.
     """
 
     is_removed: bool = False

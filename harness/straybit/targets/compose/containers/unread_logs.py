@@ -20,7 +20,7 @@ class UnreadLogs:
         self._unread: dict[str, list[tuple[float, str]]] = {}
 
     def skip_to_end(self, names: Iterable[str]) -> None:
-        """Skip all log lines so far, and read the logs of the given containers from now on."""
+        """Discard the containers' unread log lines, and follow the given containers from now on."""
         with self._lock:
             self._read_until = {name: self._time_of_last_line(name) for name in names}
             self._unread.clear()

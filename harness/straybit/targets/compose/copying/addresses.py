@@ -24,7 +24,10 @@ def address_variable(service: str, port: int) -> str:
 
 
 def address_variables(model: Model) -> dict[str, tuple[str, int]]:
-    """Return the service and the published port for each variable such as STRAYBIT_WEB_8000."""
+    """Map each address variable for tests, such as STRAYBIT_WEB_8000, to its service and port.
+
+    There is one such environment variable for each port that a service publishes.
+    """
     return {
         address_variable(name, port): (name, port)
         for name, service in model["services"].items()
@@ -33,7 +36,10 @@ def address_variables(model: Model) -> dict[str, tuple[str, int]]:
 
 
 def copy_addresses(services: ComposeServices) -> dict[str, str]:
-    """Return the copy's address for each variable such as STRAYBIT_WEB_8000."""
+    """Return the environment variables that give tests the address of each port of a copy.
+
+    An example is STRAYBIT_WEB_8000, for port 8000 of the service `web`.
+    """
     places = address_variables(services.application.model)
     return {
         variable: format_address(*services.published(name, port))
@@ -44,10 +50,11 @@ def copy_addresses(services: ComposeServices) -> dict[str, str]:
 
 @contextmanager
 def leading_to(copy: ApplicationCopy, services: ComposeServices) -> Iterator[None]:
-    """Set environment variables during the block that lead commands to a copy of the application.
+    """Point the user's commands at a copy during the block, through environment variables.
 
-    They name its compose project and the addresses of its ports. A description that works in place
-    expects the original's ports, so those lead to the copy, too, unless the original runs.
+    The variables name the copy's compose project and the addresses of its ports. With `copy:
+    false`, the commands expect the original's published ports. Those are then forwarded to the
+    copy, too, unless the original is running.
     """
     of_compose = {"COMPOSE_FILE": str(copy.file), "COMPOSE_PROJECT_NAME": copy.project}
     takes_ports = not (services.description.copy or copy.original.summaries(*STARTED))

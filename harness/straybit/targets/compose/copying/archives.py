@@ -43,7 +43,7 @@ class ContainerArchives:
         return {path: resolve_path(path, links.get) for path in paths}
 
     def export(self) -> Generator[Member]:
-        """Yield all files of the container, also from its image, but nothing of its mounts."""
+        """Yield the tar entries of a container's whole file system, except its mounted files."""
         return self._read("export", "/")
 
     def read(self, path: str) -> Generator[Member]:

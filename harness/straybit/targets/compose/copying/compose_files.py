@@ -17,10 +17,11 @@ from straybit.targets.compose.copying.seed import Seed
 
 @dataclass(frozen=True, kw_only=True)
 class ComposeFiles:
-    """Builds a copy's compose files: one for the present application, and one for its update.
+    """Builds a copy's compose files, for the application before and after its next update.
 
-    The copy starts the services in `wanted`, and lacks those in `left_out`. See `CopyModel` and
-    `ServiceFacts` for the other members.
+    That update is what `docker compose up` would change in the original. The copy starts the
+    services in `wanted`, and lacks those in `left_out`. See `CopyModel` and `ServiceFacts` for the
+    other members.
     """
 
     seed: Seed
@@ -55,9 +56,9 @@ class ComposeFiles:
         return self._build(self._plan(), self.wanted)
 
     def build_next(self) -> CopyVersion:
-        """Return the copy's compose configuration as the next `docker compose up` makes it.
+        """Return a copy's compose configuration with the changes of the next `docker compose up`.
 
-        Call this only if a copy can rehearse that update without gaps.
+        Call this only if a copy can make all of those changes.
         """
         original, plan = self.seed.original, self._plan()
         facts = {

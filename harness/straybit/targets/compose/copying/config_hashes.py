@@ -73,10 +73,10 @@ def _note_same(
 
 
 def _is_comparable(service: Model, container: ContainerDetails) -> bool:
-    """Return whether a different compose config hash proves that a service's settings changed.
+    """Return whether compose's configuration hash reliably shows a change in a service's settings.
 
-    It may not, since `docker compose up` also hashes the ids of other containers, and variables
-    that were set only for that command.
+    The hash may also differ for other reasons. `docker compose up` includes the ids of other
+    containers in it, and variables that were set only for that command.
     """
     actual = container.config.environment
     written = service.get("environment") or {}

@@ -25,8 +25,8 @@ _DEFAULT_FOLDERS = {"secrets": "/run/secrets", "configs": "/"}
 class ContentVariables:
     """The environment variables that give a copy the content of compose `secrets` and `configs`.
 
-    `names` has the variable's name for each kind and name of an entry, and `values` the value of
-    each variable.
+    `names` maps each entry, as a pair such as `("secrets", NAME)`, to its variable. `values` has
+    the value of each variable.
     """
 
     names: Mapping[tuple[str, str], str] = field(default_factory=dict)
@@ -36,10 +36,10 @@ class ContentVariables:
 def find_content_variables(
     application: Application, model: Model, containers: Mapping[str, ContainerDetails]
 ) -> ContentVariables:
-    """Return the values that a copy needs for `secrets` and `configs` set from variables.
+    """Find the content of the `secrets` and `configs` that come from unset environment variables.
 
-    This covers the variables that are not set now. A value comes from a container's file if
-    possible, since that is the one in use.
+    A copy needs that content, too. It is read from the file in one of the original's containers if
+    possible, since that is the value in use.
     """
     names: dict[tuple[str, str], str] = {}
     values: dict[str, str] = {}

@@ -108,7 +108,8 @@ def _compare_host(service: Model, container: ContainerDetails) -> Iterator[Setti
 def _environment_as_created(service: Model, actual: Config, image: Config) -> dict[str, Any]:
     """Return the compose `environment` that reproduces the variables of a service's container.
 
-    A variable without a value stays so, since it may have been set only for `docker compose up`.
+    A variable that has no value in the compose file gets none here either, since it may have been
+    set only for `docker compose up`.
     """
     written = service.get("environment") or {}
     values, defaults = actual.environment, image.environment

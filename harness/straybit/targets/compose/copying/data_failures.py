@@ -28,9 +28,10 @@ def find_data_failures(
     *,
     blocked: Collection[str],
 ) -> Iterator[tuple[str, str]]:
-    """Yield the name and an explanation for each container that may have failed on its own data.
+    """Yield each container of a copy whose own data may have kept it from starting.
 
-    `blocked` has the services whose outside calls the sealed copy has blocked. Raises EngineError.
+    Each item has the container's name, and an explanation of its failure. `blocked` has the
+    services whose calls to outside hosts the sealed copy has blocked. Raises EngineError.
     """
     for name, container in failed.items():
         # One that is only slow or unhealthy may be recovering, or the machine may be busy.
@@ -49,9 +50,10 @@ def _works(original: Original, name: str) -> bool:
 
 
 def _may_blame_copying(original: Original, name: str, log: str) -> bool:
-    """Return whether the act of copying, and not its data, may be why a copy's container failed.
+    """Return whether a container may have failed only because a copy differs from the original.
 
-    A copy has other IP addresses, and gets back the files that were deleted from an image.
+    Its data is then not to blame. A copy has other IP addresses, and still has the files that the
+    original container has deleted from its image.
     """
     addresses = (address for one in original.running.values() for address in one.addresses)
     if any(re.search(rf"\b{re.escape(address)}\b", log) for address in addresses):

@@ -15,9 +15,9 @@ from straybit.targets.compose.description.mounts import engine_lacks
 
 
 def find_earlier_data(application: ContainerGroup, say: Callable[[str], None]) -> str:
-    """Name one container, volume or folder with data that exists already; or return "".
+    """Describe an application's existing data that faults could harm, or return "" if it has none.
 
-    This only reads. Raises EngineError.
+    The phrase names one container, volume or folder. This changes nothing. Raises EngineError.
     """
     for summary in application.summaries():
         return f"the container {summary.name}"
@@ -57,7 +57,7 @@ def _has_driver(volume: Model) -> bool:
 def _can_store(use: Use) -> bool:
     """Return whether a mounted path can hold data, unlike a socket or a device.
 
-    A path that is missing here may be on the engine's host.
+    A path that does not exist on this machine counts, since it may exist on Docker's host.
     """
     path = Path(use.source.name)
     return not (path.is_socket() or path.is_char_device() or path.is_fifo())

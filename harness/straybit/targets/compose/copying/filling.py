@@ -44,9 +44,10 @@ def _as_seen(part: Part, path: str) -> set[PidFile]:
 
 
 def _is_needed_early(one: SeededPart) -> bool:
-    """Return whether a copy's volume must get its files before the containers are created.
+    """Return whether a copy's volume must be filled before its containers are created.
 
-    The engine fills an empty volume from the image, and refuses a missing file or `subpath`.
+    On creation, Docker fills an empty volume from the image, and refuses to mount a file or a
+    `subpath` that is missing.
     """
     return not one.size or one.part.is_file or any(use.has_subpath for use in one.part.uses)
 
@@ -80,9 +81,9 @@ class Filling:
     def list_late(
         self, volumes: Mapping[str, str], containers: Mapping[str, ContainerDetails]
     ) -> dict[str, SeededPart]:
-        """Return the files for each volume that a copy fills after creating its containers.
+        """Return the volumes to fill after a copy's containers are created, each with its files.
 
-        Filling a volume that late means that it is written only once on a private disk.
+        If a volume moves to a private disk, filling it only then avoids writing its files twice.
         """
         late = (one for one in self._parts if not _is_needed_early(one) and one.part.key in volumes)
         named = {volumes[one.part.key]: one for one in late}
@@ -104,9 +105,10 @@ class Filling:
     def fill_layers(
         self, containers: Mapping[str, ContainerDetails], added: Mapping[str, Collection[str]]
     ) -> None:
-        """Copy the files of each original container's writable layer into the copy's container.
+        """Copy the writable layer of each of the original's containers into its twin in the copy.
 
-        Files below a mount point are skipped, unless the mount is one of the `added` volumes.
+        Files below a mount point are skipped, unless the description has `added` that volume to the
+        copy.
         """
         if not self.has_data:
             return
@@ -148,7 +150,7 @@ class Filling:
     def grant_access(
         self, containers: Mapping[str, ContainerDetails], volumes: Mapping[str, str]
     ) -> None:
-        """Let each service write to a copied folder if it could write to the original folder."""
+        """Give a copy's services write access to the folders that are writable in the original."""
         engine = self.seed.original.application.engine
         for part in self.seed.plan.parts.values():
             for use in () if part.source.is_volume else part.uses:

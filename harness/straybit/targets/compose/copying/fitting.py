@@ -19,8 +19,8 @@ class NoRoomError(Exception):
 class Load:
     """The disk space that the files of one volume, folder or container need when they are copied.
 
-    The disk must hold `size` bytes, `copies` times. `largest` has the sizes of the files that may
-    be left out, and `omitted` of those that are.
+    The disk must hold `size` bytes, `copies` times. `largest` has the size of each file that may be
+    left out to save space, and `omitted` that of each file that has been left out.
     """
 
     size: int
@@ -29,7 +29,7 @@ class Load:
     omitted: Mapping[str, int] = field(default_factory=dict)
 
     def without(self, paths: Collection[str]) -> Load:
-        """Return the disk space for copying a set of files, without those at `paths`."""
+        """Return the disk space needed to copy a volume or folder without some of its files."""
         sizes = {path: self.largest[path] for path in paths}
         return Load(
             size=self.size - sum(sizes.values()),
@@ -40,7 +40,7 @@ class Load:
 
 
 def count_bytes(loads: Iterable[Load]) -> int:
-    """Return the bytes of disk space that all copies of the given sets of files need."""
+    """Return the total bytes of disk space needed to copy some volumes, folders and containers."""
     return sum(load.size * load.copies for load in loads)
 
 
@@ -66,7 +66,7 @@ def omit_largest(loads: Mapping[str, Load], room: int) -> dict[str, Load]:
 
 
 def describe_omitted(service: str, point: str, sizes: Mapping[str, int]) -> Gap:
-    """Return the gap that reports the files left out of a service's copy for lack of disk space.
+    """Return a gap that says which files of a service were not copied for lack of disk space.
 
     Their paths are relative to the mount point `point`.
     """

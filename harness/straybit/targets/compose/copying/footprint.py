@@ -1,4 +1,4 @@
-"""What one copy takes of its engine, and how many of them fit. This module does no I/O."""
+"""The resources that one copy needs, and how many copies fit. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ MAX_START_S = 30.0
 class Footprint(msgspec.Struct, frozen=True, kw_only=True):
     """The memory, disk and CPU that one copy of an application needs, and what Docker has free.
 
-    Sizes are in bytes. What is free has been measured while the first copy was running.
+    Sizes are in bytes. The free resources were measured while the first copy was running.
 
-    `disk` is the most that a copy can fill, and `start_s` the processor time of its start.
-    Each of its `networks` takes one of the engine's address ranges.
+    `disk` is the most disk space that a copy can fill, and `start_s` the CPU time that its start
+    takes. Each of its `networks` takes one of Docker's subnets.
     """
 
     memory: int

@@ -68,8 +68,8 @@ class Gate:
     def open(self, keys: Sequence[str], *, fixed: Mapping[str, str]) -> Seal:
         """Create a copy's isolated networks, and start straybit's gateway container in them.
 
-        `keys` name the networks in the compose file. A network in `fixed` gets an IP range that
-        stands in for the given one.
+        `keys` are the names of the networks in the compose file. `fixed` has the original's subnet
+        for each network with fixed IP addresses. Such a network gets that subnet, or a substitute.
         """
         subnets = {}
         for key in keys:
@@ -179,7 +179,7 @@ def start_gate_agent(
 ) -> AgentProcess:
     """Start a helper container that serves DNS and forwards connections for a sealed copy.
 
-    It takes the requests of the module `protocol`. `options` are for `docker run`.
+    Its requests are defined in the module `protocol`. `options` are passed to `docker run`.
     """
     program = ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.gate.agent"]
     return AgentProcess([f"--network={network}", *_CONFINEMENT, *options, *program], labels)

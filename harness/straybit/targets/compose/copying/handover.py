@@ -34,7 +34,7 @@ class SeedKeeper(Protocol):
         """Return the snapshot of the application's files that a test process has shared, if any."""
 
     def keep_seed(self, handover: Handover, footprint: Footprint) -> None:
-        """Share a snapshot of the application's files with the other test processes.
+        """Share a snapshot of the application's files with the other pytest processes.
 
         This returns once the process that keeps the snapshot has agreed to delete it at the end.
         """

@@ -77,10 +77,11 @@ def read_schedule(service: Model, image_config: Mapping[str, Any]) -> Schedule |
 def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
     """Return the timing of a Docker health check, changed so that the first check comes early.
 
-    Failures count from the same time on as before.
+    The time from which failed checks count towards `retries` stays the same.
 
-    A check may pass too soon, as that of PostgreSQL does during its set-up. If another service
-    waits for it, a quicker check would cause a race that the original does not have.
+    The first check comes less early if another service waits for this one (`is_awaited`). A check
+    may pass too soon, as that of PostgreSQL does during its set-up, and a quicker one would cause a
+    race that the original does not have.
     """
     first_s = min(old.first_s, MAX_FIRST_S if is_awaited else QUICK_S)
     start_period_s = max(old.start_period_s, old.interval_s)
@@ -90,7 +91,8 @@ def with_early_start(old: Schedule, *, is_awaited: bool) -> Schedule:
 def with_calm_checks(old: Schedule) -> Schedule:
     """Return the timing of a Docker health check, changed to check a healthy service less often.
 
-    Half of the time for which checks may fail moves to the start period.
+    Half of the time for which checks may fail before the service is unhealthy is moved to its
+    `start_period`.
     """
     half_s = old.patience_s / 2
     retries = math.ceil(half_s / CALM_S)
@@ -101,9 +103,9 @@ def with_calm_checks(old: Schedule) -> Schedule:
 
 
 def with_bounded_interval(old: Schedule) -> Schedule:
-    """Return the timing of a Docker health check with a capped interval, for an early first check.
+    """Return a Docker health check's timing with a shorter interval, for an early first check.
 
-    This is for an engine without `start_interval`.
+    This is for Docker versions that lack the setting `start_interval`.
     """
     interval_s = min(old.interval_s, MAX_FIRST_S)
     return replace(old, interval_s=interval_s, retries=round(old.patience_s / interval_s))
@@ -113,8 +115,8 @@ def with_bounded_interval(old: Schedule) -> Schedule:
 class HealthChecks:
     """Decides how often Docker runs the health check of each service in a copy.
 
-    `may_slow_down` allows rarer checks. It is false if a service acts on their results, as a proxy
-    does.
+    `may_slow_down` allows a longer interval than the original has. It is false if a service may act
+    on the health status of others, as a reverse proxy does.
     """
 
     services: Mapping[str, Model]
@@ -122,7 +124,7 @@ class HealthChecks:
     may_slow_down: bool
 
     def of_copy(self, name: str, image_config: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the keys of a service's `healthcheck` to change in a copy, if it has one."""
+        """Return the timing settings that a service's `healthcheck` gets in a copy, if any."""
         schedule = read_schedule(self.services[name], image_config)
         if schedule is None:
             return {}

@@ -1,4 +1,4 @@
-"""The hooks that run in containers of their own. This module does no I/O."""
+"""The `pre_start` hooks of compose services, which run in containers of their own. No I/O."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Give the containers of a copy the host names and addresses that their data knows.
+"""Give the containers of a copy the host names and IP addresses that their data refers to.
 
 RabbitMQ's data belongs to the host name that the engine has generated, and Sentinel remembers
 addresses. These must not be in the compose file, since a new container would then keep them,

@@ -30,9 +30,10 @@ class Treatment(Enum):
 
 @dataclass(frozen=True)
 class Section:
-    """A compose file key whose value is a mapping with nested `keys`, or a list of such mappings.
+    """A section of the compose file format: a setting whose value has nested settings (`keys`).
 
-    With `is_by_name`, the value has one such mapping for each name that the user has chosen.
+    The value is a mapping, or a list of mappings. With `is_by_name`, it has one mapping for each
+    name that the user has chosen, as `services` does.
     """
 
     keys: Table

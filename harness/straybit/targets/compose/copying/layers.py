@@ -56,9 +56,11 @@ class _Version(NamedTuple):
 class LayerCopy:
     """The files of one container's writable layer, saved in the tar archive `file`.
 
-    The archive is consistent once a reading finds no change. It lacks the `omitted` files, whose
-    paths count from the root. For `kept`, see `Disposables`. The data of a known `store` is kept,
-    too, since that may be in /tmp.
+    The archive is consistent once the layer has been read again without a change. It lacks the
+    `omitted` files, whose paths are relative to the root.
+
+    Temporary files may keep changing, except those that match a pattern in `kept`, and the data of
+    a known `store`, which may be in /tmp.
     """
 
     def __init__(
@@ -123,9 +125,9 @@ class LayerCopy:
         return sorted(self._growing)
 
     def read_growing(self, name: str, is_strict: bool) -> Change | None:
-        """Read an append-only file of a container again, and return how it has changed, if so.
+        """Reread a growing file, such as a log, while a container is copied; return any change.
 
-        Its present length is remembered for the next reading.
+        If the file has only been appended to, its new length is remembered for the next comparison.
         """
         if not (self._versions and self._must_rest(name, is_strict)):
             return None
@@ -142,10 +144,10 @@ class LayerCopy:
         return Change(f"/{name}")
 
     def read_all(self, is_strict: bool = True, *, listed: Layer | None = None) -> Change | None:
-        """Save a container's writable layer again; return a file changed since the last save.
+        """Save a container's writable layer, and return a file that changed since the last save.
 
-        Return None if none has changed. For the first reading, its files may have been `listed`
-        before. Raises NoRoomError.
+        Return None if none has changed. `listed` may give the layer's files, if they have just been
+        listed. Raises NoRoomError.
         """
         try:
             self._write_archive(listed or self._list())
@@ -234,7 +236,7 @@ class LayerCopy:
                     raise
 
     def _read_old_folder(self, path: str) -> tarfile.TarInfo:
-        """Return the tar entry of a container's folder that came from its image.
+        """Return the tar entry of a folder that a container has from its image.
 
         The entry has the folder's owner and mode. It is read only once, and then cached.
         """
@@ -324,7 +326,10 @@ def _pack(members: Iterable[Member]) -> Iterator[bytes]:
 def _compare(
     member: tarfile.TarInfo, content: IO[bytes] | None, before: _Version | None
 ) -> tuple[_Version, bool]:
-    """Return the size and digest of a tar entry, and whether it was appended to since `before`."""
+    """Return a file's size and digest from a tar archive, and whether it has only grown.
+
+    It has only grown if it is longer, and begins with the content that `before` describes.
+    """
     if content is None:
         return _Version(0, member.linkname), False
     digest = hashlib.sha1()

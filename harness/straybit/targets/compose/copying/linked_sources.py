@@ -42,9 +42,10 @@ def _list_places(model: Model) -> Iterator[tuple[dict[str, Any], str]]:
 
 
 def _follow(source: Path, sources: Collection[Path]) -> Path:
-    """Resolve the symbolic links of a mounted host folder, if it is inside another mounted one.
+    """Return the real path of a bind-mounted folder that lies inside another bind-mounted one.
 
-    Links above all mounted folders stay, since they may only exist on this machine, as on macOS.
+    Symbolic links above the outermost mounted folder are not resolved, since they may only exist on
+    this machine, as on macOS.
     """
     around = [folder for folder in source.parents[:-1] if folder in sources]
     is_file = os.path.exists(source) and not os.path.isdir(source)  # noqa: PTH110, PTH112 - they ignore a lack of permission

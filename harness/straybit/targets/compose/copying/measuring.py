@@ -1,4 +1,4 @@
-"""Measure what containers take of their engine. Functions raise EngineError."""
+"""Measure the resources that containers use. Functions raise EngineError."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from straybit.targets.compose.copying.sources import start_copy_agent
 from straybit_faults.disk.copy_protocol import SEED, MeasureRoom, Room
 
 UNCOUNTED_BYTES = 500 * 10**6
-"""The memory that a container is taken to need, on an engine that keeps no accounts."""
+"""The memory that a container is assumed to need if Docker cannot measure it."""
 
 
 class Usage(NamedTuple):

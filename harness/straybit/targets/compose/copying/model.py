@@ -45,7 +45,7 @@ With `systempaths`, root could write to the settings of the host's kernel.
 
 @dataclass(frozen=True, kw_only=True)
 class ServiceFacts:
-    """What is needed to copy a service besides its compose file, such as its container's image."""
+    """What a copy needs to know about a service besides the compose file, such as its image."""
 
     image: str
     image_config: Mapping[str, Any] = field(default_factory=dict)
@@ -53,7 +53,7 @@ class ServiceFacts:
     environment: Mapping[str, str] = field(default_factory=dict)
     """The environment of the service's container, if it has one."""
     defaults: Mapping[str, str] = field(default_factory=dict)
-    """The variables that keep the service from calling its makers, as for updates."""
+    """The environment variables that turn off the service's telemetry and checks for updates."""
     added_volumes: Collection[str] = ()
     moved_points: Mapping[str, str] = field(default_factory=dict)
     """The real path of each mount that must not lead through a link; see `archives`."""
@@ -62,17 +62,17 @@ class ServiceFacts:
 
     @property
     def has_image(self) -> bool:
-        """Whether the engine has the service's image, which the copy then never pulls or builds."""
+        """Whether Docker already has a service's image, so that a copy never pulls or builds it."""
         return bool(self.container_names or self.image_config)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Seal:
-    """The isolated Docker networks of a sealed copy, as its compose file must refer to them.
+    """The isolated Docker networks of a sealed copy, with what its compose file needs of them.
 
-    `networks` has their names, and `gates` the address of straybit's gateway container in each,
-    both by their keys in the compose file. `subnets` maps each IP range of the original to that of
-    the copy, if the services depend on their addresses.
+    `networks` maps each network's key in the compose file to its Docker name, and `gates` to the
+    address of straybit's gateway container in it. `subnets` maps each IP range of the original to
+    that of the copy, if the services depend on their addresses.
     """
 
     networks: Mapping[str, str]
@@ -83,10 +83,12 @@ class Seal:
 
 @dataclass(frozen=True, kw_only=True)
 class CopyModel:
-    """Builds the compose file of a copy, which has the services in `facts` and starts `wanted`.
+    """Builds the content of a copy's compose file from that of the original.
 
-    `volumes` has the name of each new volume by its key, and `files` the path of each copied file.
-    `content_variables` has the new variable of some `secrets` and `configs`, by kind and name.
+    The copy has the services in `facts`, and starts those in `wanted`. `volumes` maps each volume's
+    key in the compose file to its new Docker name, and `files` has the path of each copied file.
+    `content_variables` has the environment variables from which some `secrets` and `configs` get
+    their content.
     """
 
     original: Model
@@ -147,8 +149,8 @@ class CopyModel:
     def _own_volume(self, key: str, old: Model | None) -> dict[str, Any]:
         """Return the compose declaration of a volume that only the copy uses.
 
-        If `down --volumes` would keep the original's data, as in a mounted folder, the volume is
-        declared external, so that it survives in the copy, too.
+        If `docker compose down --volumes` would keep the original's data, as it does for a mounted
+        folder, the volume is declared external. It then survives that command in the copy, too.
         """
         labels = {label: escape_dollars(value) for label, value in self.seal.labels.items()}
         removable = {"name": self.volumes[key], "labels": labels}
@@ -259,10 +261,10 @@ class CopyModel:
         return service
 
     def _place(self, key: str, service: Model, facts: ServiceFacts, name: str) -> dict[str, Any]:
-        """Return a service's entry under `networks` for one network of the copy.
+        """Return a service's settings for one network of a copy, for the copy's compose file.
 
-        It keeps the DNS aliases that depend on the original's names: those of its containers, and
-        `NAME.NETWORK`.
+        DNS aliases keep the names working that the service has only in the original: those of its
+        containers, and `NAME.NETWORK`.
         """
         old = (service.get("networks") or {}).get(key) or {}
         aliases = [*(old.get("aliases") or ()), *facts.container_names]
@@ -284,8 +286,9 @@ class CopyModel:
 def _name_volumes_of_hooks(services: Model, volumes: Model) -> dict[str, Any]:
     """Make compose's `pre_start` hooks mount volumes by their full Docker names.
 
-    Return the declarations of those volumes for a copy's compose file. Compose forgets a volume
-    that only a hook uses, and then takes its key for the name. That may be a volume of the user.
+    Return the declarations of those volumes for a copy's compose file. Compose drops the
+    declaration of a volume that only a hook uses, and then takes its short name for the Docker
+    name. That could mount one of the user's own volumes.
     """
     by_name = {}
     hooks = (hook for service in services.values() for hook in service.get("pre_start", ()))
@@ -347,10 +350,10 @@ def _environment(service: Model, facts: ServiceFacts) -> dict[str, Any]:
 
 
 def _depending_only_on(names: Collection[str], service: dict[str, Any]) -> dict[str, Any]:
-    """Remove from a service's `depends_on` and `links` all services that are not in `names`.
+    """Remove a service's dependencies (`depends_on`, `links`) on all but the given services.
 
-    Return that compose definition. In a copy, a one-off job that has finished in the original then
-    does not run again, as after a crash.
+    Return the service's compose definition. This keeps a copy from rerunning a one-off job that has
+    finished in the original, which a restart after a crash would not do either.
     """
     dependencies = service.get("depends_on") or {}
     service["depends_on"] = {name: dependencies[name] for name in dependencies if name in names}

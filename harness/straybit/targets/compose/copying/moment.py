@@ -48,10 +48,11 @@ def await_moment(
 ) -> dict[str, Change]:
     """Read an application's files repeatedly until none has changed, for a consistent snapshot.
 
-    Return nothing on success. If the time is up, return the last change that each reading saw.
+    Return an empty dict on success. If the time is up, return the latest changes, by reader.
 
-    Each `full` reading must have been made once before. It may add quick ones, which `list_quick`
-    returns. Up to `at_once` full readings are made at the same time.
+    Each reader in `full` rereads a whole set of files, and must have run once before. Up to
+    `at_once` of them run at the same time. `list_quick` returns the readers of only those files
+    that keep changing.
     """
     deadline = now() + timeout_s
     failures: Counter[str] = Counter()
@@ -75,10 +76,10 @@ def await_moment(
 
 
 def _find_moment(quick: Readings, is_strict: bool) -> dict[str, Change]:
-    """Recheck the busiest files of a snapshot being taken, until one pass finds no change.
+    """Reread the files that change most while a snapshot is taken, until none has changed.
 
-    They then all show the same moment. Return the changes that remain if that fails. The check that
-    saw the latest change runs first.
+    They then all show the same moment. If that fails, return the changes that remain. The files
+    that changed last are read first.
     """
     order = list(quick)
     changes: dict[str, Change] = {}

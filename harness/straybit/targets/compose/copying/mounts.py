@@ -1,4 +1,4 @@
-"""Which mounts a copy shares with the original, and which it gets anew. This module does no I/O.
+"""Decide which mounts a copy shares with the original, and which it duplicates. No I/O.
 
 Whatever a service can write to is copied, and so is a folder inside or around that.
 Each becomes a volume. A folder inside another one is mounted there again, so both show the same.
@@ -200,8 +200,8 @@ class MountPlan:
     def _leads_out(self, source: Source) -> bool:
         """Return whether a mounted path has a socket or a device through which a copy could escape.
 
-        A copied socket leads nowhere. A socket in the compose project's own folder is only a
-        leftover.
+        A socket in a folder that gets copied is harmless, since nothing listens on its duplicate.
+        So is one in the compose project's own folder, which is only a leftover.
         """
         facts = self._facts.get(source)
         if facts is None or facts.is_harmless or source.is_volume:
@@ -246,9 +246,9 @@ class MountPlan:
         )
 
     def needed(self, left_out: Collection[str]) -> list[Part]:
-        """Return the copied volumes, folders and files that the services of a copy can see.
+        """Return the volumes, folders and files that must be duplicated for a copy's services.
 
-        The services in `left_out` do not count.
+        Those that only the services in `left_out` mount are not needed.
         """
         mounted = [one.source for one in self.parts.values() if one.services.difference(left_out)]
         return [
@@ -284,11 +284,11 @@ class MountPlan:
                 yield _on_part({**place, "read_only": mount.get("read_only")}, part, {})
 
     def _is_shown_in(self, part: Part, outer: Part) -> bool:
-        """Return whether a mounted subfolder also shows inside its mounted parent folder in a copy.
+        """Return whether a copy mounts a copied subfolder again inside its copied parent folder.
 
-        Each of the two has a volume of its own there. A store's data stays hidden in the compose
-        project's folder, which is mounted for its code. Some tests could not run if other services
-        shared a store's disk.
+        Each of the two is a volume of its own in a copy. A store's data is not mounted inside the
+        compose project's folder, which other services mount for its code. Some tests could not run
+        if other services shared a store's disk.
         """
         is_project = outer.source == self._folder or self._folder.is_inside(outer.source)
         is_of_store = any(use.is_writable and use.service in self._stores for use in part.uses)

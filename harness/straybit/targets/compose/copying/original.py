@@ -1,4 +1,4 @@
-"""What an application runs, read once. Nothing here changes it."""
+"""Read the original's configuration, containers and images once. Nothing here changes it."""
 
 from __future__ import annotations
 
@@ -38,9 +38,11 @@ from straybit.targets.compose.description.links import Model
 class Original:
     """The user's application as it is now, and as the next `docker compose up` would make it.
 
-    `model` is the compose configuration that its containers have, and `next_model` that of its
-    files. Both also have the services of other profiles. An update from a git revision needs a
-    `checkout`, which is an empty folder that lasts. Raises EngineError and TargetError.
+    `model` is the compose configuration that its containers were created with, and `next_model` the
+    one in its compose files now. Both include the services of inactive profiles.
+
+    To test an update from an earlier git revision, pass `checkout`: an empty folder that exists for
+    as long as this object is used. Raises EngineError and TargetError.
     """
 
     def __init__(

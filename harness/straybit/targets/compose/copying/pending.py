@@ -28,8 +28,8 @@ class PendingChanges:
     def find(self, started: Collection[str], new: Collection[str]) -> NextUp:
         """Return what the next `docker compose up` would change in the `started` services.
 
-        It would also start the `new` ones, which have never run. Those alone count as no change,
-        since they may be services that the user never starts.
+        It would also start the `new` services, which have never run. If nothing else changes, that
+        does not count as a change, since the user may never want to start them.
         """
         changes = list(filter(None, map(self._compare, started)))
         if not changes:

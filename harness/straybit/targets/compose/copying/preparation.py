@@ -23,10 +23,10 @@ MAX_OUTPUT_BYTES = 32 * 1024
 
 @contextmanager
 def prepared(services: ComposeServices, commands: Mapping[str, str]) -> Iterator[None]:
-    """Run the description's `prepare` commands on a new copy, and export their output.
+    """Run the description's `prepare` commands on a new copy, and pass their output on.
 
-    All commands that run during the block get it in an environment variable. Raises TargetError and
-    BackendError.
+    All commands that run during the block get that output in an environment variable. Raises
+    TargetError and BackendError.
     """
     if commands:
         await_servers(services, services.start_timeout_s)

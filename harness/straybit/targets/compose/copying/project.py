@@ -67,8 +67,8 @@ _VOLUME_KEY = "com.docker.compose.volume"
 class Concessions:
     """What a copy leaves out in order to start: services, pid files, or all data.
 
-    `left_out` has the reason for each service. `data_failures` says how each container has exited
-    that only starts without its data.
+    `left_out` has the reason for each omitted service. `data_failures` describes the exit of each
+    container that fails on its copied data, and starts without it.
     """
 
     left_out: Mapping[str, str] = field(default_factory=dict)
@@ -141,7 +141,8 @@ class CopyProject:
     def create(self, *, on_private_disks: bool) -> None:
         """Create the copy's networks, volumes and containers, and start nothing.
 
-        Even with `on_private_disks`, the Docker engine may not allow private disks.
+        `on_private_disks` asks for its volumes to be on private disks, if the Docker engine allows
+        that.
         """
         new = [name for name in self.wanted if not self._original.replicas_of(name)]
         require_local_images(self._engine, self._original.model, new)
@@ -289,9 +290,10 @@ class CopyProject:
                 self._files[part.source] = f"{folder}/{COPIED_FILE}"
 
     def _special_points(self) -> set[str]:
-        """Return the mount points of the sockets and devices that the copy's services have.
+        """Return the paths at which the copy's services mount sockets and devices.
 
-        None of them leads anywhere, since a copy leaves out any service with one that does.
+        All of them are harmless, since a service that could escape through one is left out of the
+        copy.
         """
         uses = self._seed.plan.special_uses
         return {
@@ -363,8 +365,8 @@ class CopyProject:
     def _removal(self) -> list[Action]:
         """Return the cleanup actions that remove a copy's containers, networks, volumes and files.
 
-        Volumes are also removed by name, since one loses its labels if `down --volumes` meets it on
-        a private disk.
+        Volumes are removed by their labels and also by name. A volume on a private disk loses its
+        labels if a test runs `docker compose down --volumes`.
         """
         actions: list[Action] = [Removal(self._run)]
         if names := [*self._volumes.values(), *self._anonymous]:
@@ -372,10 +374,10 @@ class CopyProject:
         return [*actions, FolderRemoval(str(self._file.parent))]
 
     def close(self) -> None:
-        """Remove a copy's containers at once, unless the copy is to be kept after the run.
+        """Remove a copy's containers at once, unless the user wants to keep the copy after the run.
 
-        Also stop straybit's own helper containers beside the copy. After this, nothing has to stop
-        the copy's containers gently.
+        Also stop straybit's own helper containers beside the copy. No graceful shutdown is needed
+        afterwards.
         """
         closings = [self.gate.close, self.view.close]
         if isinstance(self.private_disks, PrivateDisks):

@@ -1,4 +1,4 @@
-"""What a description lets a copy and its traffic reach."""
+"""Check which hosts a description lets a copy and its `traffic` command reach."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ F = TypeVar("F")
 
 
 def lacks_seal(description: Description) -> bool:
-    """Return whether tests that restore a backup need a sealed copy of their own.
+    """Return whether testing the described backups needs an extra, fully sealed copy.
 
-    They do if the other tests work in place, or may call outside hosts.
+    That is so if the other tests work in place, or on a copy that may call outside hosts.
     """
     return bool(description.backups and (description.may_call or not description.copy))
 
@@ -34,8 +34,8 @@ def sealed(
 ) -> tuple[Description, F | None]:
     """Return a description changed so that its copy reaches no outside host, for tests of backups.
 
-    Also return the user's `function` that generates traffic. Traffic that would reach the user's
-    own containers is left out.
+    Also return the user's `function` that generates traffic. If the traffic would reach the user's
+    own containers, it is removed from the description, and the function is None.
     """
     announce("A Disaster runs on a copy of the application, which reaches no outside host.")
     description = msgspec.structs.replace(description, may_call=())
@@ -56,7 +56,10 @@ def _bypasses_copy(application: Application, description: Description) -> bool:
 
 
 def require_copy(application: Application, description: Description) -> None:
-    """Raise TargetError if a description has `copy: false`, and also a key that needs a copy."""
+    """Raise TargetError if a description has `copy: false` and a setting that needs a copy.
+
+    Examples are `prepare` and `visits`, which would change the user's own data.
+    """
     if description.copy:
         return
     if description.prepare:

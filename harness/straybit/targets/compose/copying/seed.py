@@ -48,8 +48,8 @@ _PAUSE_UNDO = "pause"
 class Seed:
     """A snapshot of an application's files at one moment, from which its copies are filled.
 
-    It is taken on construction, and kept until `close`. `owner` identifies the process for whose
-    life it is needed. Raises TargetError and BackendError.
+    It is taken on construction, and kept until `close`. `owner` identifies the process that needs
+    it: once that has ended, the snapshot may be deleted. Raises TargetError and BackendError.
     """
 
     plan: MountPlan
@@ -102,9 +102,9 @@ class Seed:
         self._guardian.set_undo("seed", self.removal)
 
     def __getstate__(self) -> dict[str, object]:
-        """Return the state with which a snapshot of an application's files is pickled.
+        """Return the attributes to pickle when a snapshot of files is sent to another process.
 
-        It has only the public attributes, since another process needs no more to fill copies.
+        Those are only the public ones, which are enough to fill copies of the application.
         """
         return {name: value for name, value in vars(self).items() if not name.startswith("_")}
 
@@ -130,7 +130,10 @@ class Seed:
 
     @cached_property
     def hidden_files(self) -> list[str]:
-        """A warning for each folder of a container whose files a newly added mount would hide."""
+        """A warning for each container folder whose files the next `docker compose up` would lose.
+
+        The files are in the container's writable layer, and the compose file now has a mount there.
+        """
         sentences = []
         for name, layer in self.layers.items():
             service = service_of(name)

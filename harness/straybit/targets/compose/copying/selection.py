@@ -41,8 +41,9 @@ The other files may grow while they are being copied.
 class SeededPart:
     """One volume, folder or file in the snapshot from which an application's copies are filled.
 
-    `name` is its name in the snapshot. `is_data` is false for a folder with code or settings. It
-    lacks the `omitted` files, and its `disposables` may change while it is copied.
+    `name` is its name in the snapshot. `is_data` is false for a folder with code or settings. The
+    snapshot lacks the `omitted` files. `disposables` are the files that may change while it is
+    taken, such as temporary ones.
     """
 
     part: Part
@@ -57,9 +58,9 @@ class SeededPart:
 
 @dataclass(frozen=True, kw_only=True)
 class Selection:
-    """Those of the original's files that are copied, and those that are left out for lack of space.
+    """The choice of which of the original's files a copy gets, and which do not fit on the disk.
 
-    `layers` has the writable layer of each container, which has been read once.
+    `layers` has a first saved version of each container's writable layer.
     """
 
     parts: list[SeededPart]
@@ -72,7 +73,7 @@ class Selection:
 class Selector:
     """Chooses which of the original's files a copy gets, given `room` bytes on Docker's disk.
 
-    The writable layers of the `containers` are kept in `folder`, which may be on another disk.
+    The writable layers of the `containers` are saved in `folder`, which may be on another disk.
     """
 
     original: Original
@@ -210,11 +211,10 @@ class Selector:
 
 
 def _load_of(measured: PartSize, *, is_of_store: bool) -> Load:
-    """Return the disk space needed to copy a mount or a container, and the files it may omit.
+    """Return the disk space needed to copy a volume or folder, and which files may be left out.
 
-    A store that lacked one file would seem to be damaged, so it keeps them all. The snapshot of the
-    files and a copy each need the space. If the file system can clone files, only what a copy
-    writes does.
+    No file of a store may be left out, since the store would seem to be damaged. The space is
+    needed twice, for the snapshot and for a copy, unless the file system can clone files.
     """
     largest = {} if is_of_store else measured.largest
     return Load(size=measured.size, copies=1 if measured.can_clone else 2, largest=largest)

@@ -21,8 +21,8 @@ _NAMESPACES = ("NetworkMode", "PidMode", "IpcMode")
 class Belongings:
     """The volumes, networks and host paths that belong to a copy, and that its containers may use.
 
-    `earlier_volumes` existed before the copy. `engine_host` is the engine's address, as in
-    DOCKER_HOST.
+    `earlier_volumes` are the Docker volumes that existed before the copy was created. `engine_host`
+    is the Docker engine's address, as in DOCKER_HOST.
     """
 
     volumes: Collection[str]

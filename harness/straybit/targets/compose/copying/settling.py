@@ -42,7 +42,8 @@ class Settling:
     def start(self) -> dict[str, ContainerDetails]:
         """Start the copy, and return the containers that have failed.
 
-        One that exits gets a second chance, since a store may have been recovering from the crash.
+        A container that exits is started once more. Copied files look to a store like those after a
+        crash, and it may have been recovering from that.
         """
         failed = self._start(self._project.wanted)
         exited = {service_of(name) for name, one in failed.items() if not one.state.running}

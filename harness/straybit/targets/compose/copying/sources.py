@@ -53,8 +53,8 @@ def open_sources(
 ) -> tuple[AgentProcess, dict[Source, str]]:
     """Start a helper container that mounts the original's volumes and folders, to copy them.
 
-    Return it, and the name under which it has each of them. Those that do not exist are left out.
-    Raises EngineError.
+    Return the helper, and the folder name under which it mounts each of them. Volumes and folders
+    that do not exist are left out. Raises EngineError.
     """
     names = {source: str(number) for number, source in enumerate(sources)}
     while True:

@@ -30,11 +30,11 @@ from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 
 
 class CopyStarters:
-    """Keeps for each application of a test run what all its copies share.
+    """A cache of what all copies of an application share during a test run.
 
-    That is a `CopyStarter` with a snapshot of its files, and an `OriginalGuard`. `close` deletes
-    the snapshots, so remove the copies first. With a `keeper`, all pytest processes use the
-    snapshot of their first copy.
+    That is a snapshot of its files (in a `CopyStarter`), and the guard that keeps tests away from
+    the original (`OriginalGuard`). `close` deletes the snapshots, so remove the copies first. With
+    a `keeper`, all pytest processes use the snapshot from which the run's first copy was filled.
     """
 
     def __init__(self, keeper: SeedKeeper | None = None) -> None:
@@ -58,9 +58,10 @@ class CopyStarters:
     def get(
         self, application: Application, description: Description, say: Callable[[str], None]
     ) -> CopyStarter:
-        """Return the object that starts an application's copies; snapshot its files on first use.
+        """Return the object that starts copies of an application.
 
-        Raises TargetError and BackendError.
+        The first call takes the snapshot of its files from which the copies are filled. Raises
+        TargetError and BackendError.
         """
         key = _key_of(application)
         if key in self._starters:

@@ -45,8 +45,9 @@ _NOT_HASHED = ("image", "build", "pull_policy", "depends_on", "profiles", "scale
 class Versions:
     """An application's compose configuration as it is now, and after the next `docker compose up`.
 
-    `first_services` are those that `up` starts in the `present` version. `matches` says for each
-    service with a container whether compose would keep that container.
+    `first_services` are the services that `docker compose up` starts in the `present` version.
+    `matches` says for each service with a container whether its settings are unchanged, so that
+    compose would keep that container.
     """
 
     present: Model
@@ -76,7 +77,10 @@ class Versions:
 
 
 def _resolve(model: Model, service: Model, key: str) -> object:
-    """Return the value of a compose service's key, with any `configs` or `secrets` looked up."""
+    """Return a setting of a compose service, with its `configs` and `secrets` declarations.
+
+    That way, comparing two such values also finds a change in a top-level declaration.
+    """
     if key in ("configs", "secrets"):
         return [(grant, model[key].get(grant["source"])) for grant in service.get(key) or ()]
     return service.get(key) or None
@@ -103,9 +107,10 @@ def from_containers(
     containers: Mapping[str, ContainerDetails],
     newer: Model,
 ) -> Versions:
-    """Return the compose configurations before and after an update of the existing containers.
+    """Return an application's compose configurations before and after an update.
 
-    `written` is what the compose files say, and `newer` is the configuration to update to.
+    The first is reconstructed from its existing containers. `written` is what the compose files
+    say, and `newer` is the configuration to update to.
     """
     containers = {name: one for name, one in containers.items() if name in written["services"]}
     matches = match_containers(application, written, containers) if containers else {}
@@ -134,7 +139,8 @@ def _as_created(
 ) -> Model:
     """Return a service's compose definition, changed to match its existing container.
 
-    If compose finds that the settings are the same, any other difference is the engine's own doing.
+    `is_same` means that compose finds the settings unchanged. Differences in them then come from
+    Docker itself, and are ignored.
     """
     image = find_image(engine, container.image).get("Config")
     if is_same or image is None:  # without its defaults, no other setting can be compared
@@ -216,10 +222,10 @@ def _rename_image(model: Model, built: str, image: str) -> None:
 
 
 def _merge(fallback: Model, chosen: Model) -> dict[str, Any]:
-    """Return the compose configuration `chosen`, plus the services and volumes only in `fallback`.
+    """Return a compose configuration, plus the services and volumes that only another one has.
 
-    The two are an application's versions before and after an update. A service that `chosen` lacks
-    is not started, or else keeps running as an orphan.
+    `chosen` and `fallback` are an application's versions before and after an update, in either
+    order. A service that only `fallback` has is not started, or else keeps running as an orphan.
     """
     sections = {key: {**(fallback.get(key) or {}), **(chosen.get(key) or {})} for key in _SECTIONS}
     return deepcopy({**chosen, **sections})

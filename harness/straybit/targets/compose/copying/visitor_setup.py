@@ -48,10 +48,10 @@ def _outer_ports(service: Model, container: ContainerDetails | None, port: int) 
 
 
 def list_files(folder: Path, commands: Iterable[str]) -> Iterator[StoreFile]:
-    """Yield the user's files to copy into the visitor: those that its commands name come first.
+    """Yield the user's files to copy into the visitor's container, for the commands that run there.
 
-    The other files in `folder` follow as far as they fit. Raises TargetError if the named ones are
-    too large, or cannot be read.
+    The files that the commands mention come first. The other files in `folder` follow as far as
+    they fit. Raises TargetError if the mentioned ones are too large, or cannot be read.
     """
     words = {word for command in commands for word in _PATH.findall(command)}
     paths = (Path(word) for word in words if not word.startswith("/") and ".." not in word)

@@ -27,7 +27,7 @@ CHUNK_BYTES = 256 * 1024
 POLL_INTERVAL_S = 0.1
 
 _ONLY_EMPTIED = b"/_data: device or resource busy"
-"""The error that the engine has emptied a volume, but not removed its folder: a private disk."""
+"""Part of Docker's error for a volume that it has emptied but not removed, as on a private disk."""
 _REMOVED = b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"
 
 ExplainRefusal = Callable[[Request, bytes], str]

@@ -62,9 +62,10 @@ class OriginalGuard:
                     self._activation.close()
 
     def close(self) -> None:
-        """Close the Docker socket that guards the original, and end this guard's threads.
+        """Stop guarding the original application against tests, and free what that has needed.
 
-        Those are the threads that start child processes with the original's ports blocked.
+        That is the socket that filters Docker requests, and the threads that start child processes
+        with the original's ports blocked.
         """
         self._cleanup.close()
 

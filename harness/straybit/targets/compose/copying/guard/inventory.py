@@ -46,9 +46,9 @@ def read_property(original: Application) -> Property:
 
 
 def _may_hold_data(path: str) -> bool:
-    """Return whether a path may hold data, unlike a socket or a device.
+    """Return whether a host path may hold data, unlike a socket or a device.
 
-    One of those, such as /dev/null, is mounted by many containers.
+    Many unrelated containers mount the same socket or device, such as /dev/null.
     """
     return os.path.isdir(path) or os.path.isfile(path) or not os.path.exists(path)  # noqa: PTH110, PTH112, PTH113 - these ignore paths that this user may not see
 

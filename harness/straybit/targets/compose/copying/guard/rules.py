@@ -101,10 +101,10 @@ class Property:
             yield from self._judge("containers", request.query.get("container"))
 
     def _judge(self, kind: str, name: str | None) -> Iterator[str]:
-        """Yield why a Docker request is refused if its target belongs to the original.
+        """Yield a reason to refuse a test's Docker request if its target belongs to the original.
 
-        The target is a container, a volume or a network. The engine resolves its name, since it
-        also accepts the beginning of an id.
+        The target is a container, a volume or a network. Docker is asked to resolve its name, since
+        a request may also give the beginning of an id.
         """
         if not name:
             return
@@ -150,9 +150,10 @@ class Property:
                 yield f"a container could write to {own}, which belongs to your own application"
 
     def _judge_image(self, request: Request, removed: str) -> Iterator[str]:
-        """Yield why a Docker request is refused if it would change an image of the original.
+        """Yield a reason to refuse a test's Docker request if it changes an image of the original.
 
-        That is to remove or replace it. A pull, a tag and a commit give a name to another image.
+        A request may remove such an image. A pull, a tag or a commit may move its name to another
+        image.
         """
         name = request.query.get("repo") or request.query.get("fromImage") or ""
         if tag := request.query.get("tag"):

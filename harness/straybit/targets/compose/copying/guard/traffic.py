@@ -1,4 +1,4 @@
-"""Guard the traffic of a description, which also runs outside of any test."""
+"""Keep the description's `traffic` from reaching the original, also outside of any test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Give a service that reads the engine, such as Traefik, a view of its copy instead.
+"""Give a service that reads the Docker API, such as Traefik, an imitation (a view) of it.
 
 Theory of operation.
 

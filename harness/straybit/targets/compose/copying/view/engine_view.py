@@ -73,11 +73,10 @@ class EngineView:
         self._failure = ""
 
     def open(self, networks: Mapping[str, str]) -> dict[str, str]:
-        """Start a read-only imitation of the Docker API, and return each service's socket for it.
+        """Start a read-only imitation of the Docker API for a copy; return each service's socket.
 
-        Call this before the copy has containers.
-
-        `networks` has the name of each network of the copy, by its key. Raises EngineError.
+        Call this before the copy has containers. `networks` maps each network's key in the compose
+        file to its Docker name in the copy. Raises EngineError.
         """
         if not self._socket_names:
             return {}
