@@ -44,9 +44,10 @@ def challenge(recording: Recording, ports: Mapping[int, Address]) -> Recording:
 def _list_challenges(
     recording: Recording, ports: Mapping[int, Address]
 ) -> Iterator[tuple[Exchange, str]]:
-    """Yield the values to test as possible passwords, each with its recorded HTTP request.
+    """Yield the values in recorded HTTP requests to alter, to see whether they are passwords.
 
-    Only requests that work without a session count. Those that may change data come first.
+    Each comes with its request. Only requests that work without a session count, and those that may
+    change data come first.
     """
     accepted = (one for one in recording.exchanges if one.status < 400 and not one.is_asset)
     by_request = {(one.method, one.target): one for one in accepted}

@@ -1,4 +1,4 @@
-"""Choose the first candidate for a visit that proves itself on a running application."""
+"""Choose the first candidate for a recorded visit whose replay reads back what it writes."""
 
 from __future__ import annotations
 
@@ -72,10 +72,10 @@ def choose(
 
 
 def _attempt(candidate: Candidate, server: Address, path: Path, patience_s: float) -> Attempt:
-    """Replay one candidate for a recorded visit, and adjust it to what the replay shows.
+    """Try one candidate for a recorded visit, and correct it if its replay shows how.
 
-    The replay tells whether its writes edit a single value, and which of its other web pages stay
-    the same.
+    If each write overwrites the last, the visit is marked as editing one value. If the check of one
+    of its web pages fails, that page and the later ones are dropped.
     """
     visit, (host, port) = candidate.visit, server
     values = {secret.variable: secret.value for secret in candidate.secrets}
@@ -100,7 +100,8 @@ def _text_of(visit: Visit) -> str:
 def _fails_like(candidate: Candidate, failed: Candidate, error: ProofError) -> bool:
     """Return whether a candidate for a recorded visit would fail like one that was already tried.
 
-    That is so if both have the same requests, up to the section in which that one failed.
+    It would if both send the same HTTP requests, up to and including the section that failed, such
+    as `login` or `write`.
     """
     if error.stop is None:
         return False

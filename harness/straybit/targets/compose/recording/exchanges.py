@@ -70,7 +70,10 @@ class Exchange:
         return next((value for key, value in self.reply_headers if key == name), "")
 
     def precedes(self, other: Exchange) -> bool:
-        """Return whether a recorded HTTP reply had begun when the `other` request was sent."""
+        """Return whether this recorded HTTP request got its reply before another one was sent.
+
+        It is enough that the reply had begun.
+        """
         return self.answered < other.began
 
 

@@ -1,4 +1,4 @@
-"""Turn the addresses in a reply back to the copy. This module does no I/O.
+"""Rewrite the URLs in an HTTP reply to lead to the copy. This module does no I/O.
 
 An application may call itself by any name, such as that of a proxy in front of it.
 So every address is replaced, and not only those that are known to be the original's.

@@ -1,4 +1,4 @@
-"""Start a copy that is only used, and gets no fault."""
+"""Start a copy of the application for recording or replaying a visit, without any fault."""
 
 from __future__ import annotations
 

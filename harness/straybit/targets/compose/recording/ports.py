@@ -15,7 +15,8 @@ from straybit.targets.compose.description.links import Model, owner_of
 def first_ports(model: Model) -> dict[tuple[str, int], int]:
     """Return the localhost port at which each service's container port is published.
 
-    A port that Docker chooses anew at each start is of no use to a recorded visit.
+    Ports that Docker chooses anew at each start are left out, since a recorded visit needs a fixed
+    one.
     """
     ports: dict[tuple[str, int], int] = {}
     for forward in list_forwards(model, {}):
@@ -24,9 +25,9 @@ def first_ports(model: Model) -> dict[tuple[str, int], int]:
 
 
 def list_pages(services: ComposeServices) -> dict[tuple[str, int], int]:
-    """Return the localhost ports of the running services that may serve web pages.
+    """Return the published localhost ports of the running services that may serve web pages.
 
-    Those are all but databases.
+    Every service counts, except known databases.
     """
     ports = first_ports(services.application.model).items()
     running = ((place, port) for place, port in ports if place[0] in services.names)
@@ -47,9 +48,10 @@ def lead_to_copy(services: ComposeServices) -> dict[int, Address]:
 
 
 def point_at_localhost(model: Model) -> Iterator[tuple[str, str]]:
-    """Yield the variables such as STRAYBIT_WEB_8000 with values that use the recording proxy.
+    """Yield address variables such as STRAYBIT_WEB_8000 for a script whose requests are recorded.
 
-    Their usual values lead straight to the copy, and would bypass it.
+    Their values name ports of localhost that the recording proxy serves. Their usual values lead
+    straight to the copy, so the requests would not be recorded.
     """
     ports = first_ports(model)
     for variable, (service, port) in address_variables(model).items():

@@ -116,11 +116,11 @@ class RecordingProxy:
         self._call(self._serve(listener, partial(self._handle_as_port, port)))
 
     def open_side_door(self, port: int) -> str:
-        """Return a local address at which a client without proxy settings reaches a copy's port.
+        """Open a local port that forwards HTTP requests to a port of the copy; return its address.
 
-        Such a client could follow a link to the application's own address, which is the original.
-        So each URL in a reply is rewritten to lead to the copy. A browser is refused, since the
-        script of a page can put a URL together.
+        It is for clients without proxy settings. Each URL in a reply is rewritten to lead to the
+        copy, since a link could otherwise take the client to the original. Browsers are refused,
+        since a page's script can build URLs that are not rewritten.
         """
         listener = reserve_port(HOST, 0)
         address = self._side_doors[port] = f"{HOST}:{listener.getsockname()[1]}"
@@ -200,7 +200,7 @@ class RecordingProxy:
     def _refuse_tunnel(self, host: str) -> web.Response:
         """Refuse a browser's CONNECT request; tell the user only if it is for the application.
 
-        A browser asks for tunnels to its maker all the time.
+        Browsers keep connecting to their vendor's servers, which is not worth a message.
         """
         url = urlsplit(f"//{host}")
         name, port = url.hostname or "", url.port or _HTTPS_PORT

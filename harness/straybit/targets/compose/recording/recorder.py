@@ -60,8 +60,9 @@ class Recorder:
     def record(self, visit: Callable[[RecordingProxy], None]) -> Recording:
         """Start a copy, and record the HTTP requests that the function `visit` makes to it.
 
-        The URLs to use are the original's, so only the recording proxy's own page names them. From
-        a terminal, a click on one would open the original in the user's usual browser.
+        The user must open the original's URLs, which the recording proxy leads to the copy. They
+        are shown only on the proxy's start page, since a click in a terminal would open the real
+        original.
         """
         if not self.description.copy:
             raise RecordingError("A visit needs a copy. Remove `copy: false` from the description.")
@@ -108,7 +109,10 @@ class Recorder:
             )
 
     def prove(self, candidates: Iterable[Candidate], path: Path) -> Attempt:
-        """Replay the candidates for a recorded visit on a new copy, and return the best attempt."""
+        """Try the candidates for a recorded visit on a new copy, until one reads its writes back.
+
+        If none does, return the attempt that got furthest.
+        """
         with self._start_copy(lambda _: None) as services:
             return choose(candidates, lead_to_copy(services), path=path)
 

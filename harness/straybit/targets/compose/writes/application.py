@@ -61,11 +61,11 @@ class ApplicationWrites:
         self._edits = edits
         self._ways: dict[str, Way] = {}
         self._listed: set[str] = set()
-        """The stores whose `read` prints all ids."""
+        """The names of the stores whose `read` lists all written ids at once."""
         self._began = 0.0
         self._sizes: Mapping[KeptFile, int] = {}
         self.losses: dict[str, Sequence[FileLoss]] = {}
-        """What the power failure of the current trial has taken from each container."""
+        """The file changes that the current trial's power failure has lost, by container."""
 
     # -- without a fault ---------------------------------------------------------------------------
 
@@ -105,9 +105,10 @@ class ApplicationWrites:
     def _find_files(
         self, survey: ApplicationSurvey, before: Mapping[str, Census]
     ) -> Iterator[KeptFile]:
-        """Yield the files and folders in which the application has stored some test writes.
+        """Yield the files and folders in which the application has stored straybit's test writes.
 
-        One more write shows how each of the changed files is written.
+        This makes one more write, to see whether each changed file is appended to, edited or
+        replaced.
         """
         tracker, keys = self._tracker, survey.keys
         after = {name: one for name, one in tracker.take_censuses().items() if name in before}
@@ -157,8 +158,9 @@ class ApplicationWrites:
     # -- in a trial --------------------------------------------------------------------------------
 
     def begin_trial(self) -> None:
-        """Start recording where a new trial's writes go, and note the sizes of their files.
+        """As a trial begins, start recording the traffic that carries the application's writes.
 
+        Also note the sizes of the files that store them, to tell later whether one has shrunk.
         Raises BackendError and ProxyError.
         """
         self.losses = {}
@@ -176,9 +178,9 @@ class ApplicationWrites:
         return any(one.container == container and one.covers(path) for one in self._files)
 
     def _find_held(self, way: Way, keys: Collection[str]) -> dict[str, str]:
-        """Return a message for each write that is still waiting to be processed, as in a queue.
+        """Return a message for each write that still waits in the application, as in a job queue.
 
-        A write is waiting if its id is in a place where finished writes do not stay.
+        A write is waiting if its id is in a table or a queue where finished writes do not stay.
         """
         held = {}
         with suppress(BackendError):
@@ -191,7 +193,7 @@ class ApplicationWrites:
     # -- after a failure ---------------------------------------------------------------------------
 
     def trace(self, history: TrialHistory) -> WriteTrace:
-        """Return where in the application a trial's writes were lost, as far as that shows."""
+        """Diagnose where the application lost a trial's writes, such as in a queue or in a file."""
         by_store = {}
         for log in store_logs(history):
             ledger = check_ledger(log)
@@ -222,7 +224,7 @@ class ApplicationWrites:
         return delivery is not None and self._services.runs(delivery.service, "celeryd?")
 
     def _quote_error(self, history: TrialHistory) -> str:
-        """Return a line about an error that the application keeps logging, or an empty string."""
+        """Quote an error that the application keeps logging after a fault, or return "" if none."""
         if not self._ways or history.reverted is None:
             return ""
         with suppress(BackendError):

@@ -19,9 +19,10 @@ from straybit_faults.disk.private.protocol import FileLoss
 
 @dataclass(frozen=True, kw_only=True)
 class LostWrites:
-    """The evidence on writes through the application that can no longer be read after a trial.
+    """The evidence for diagnosing why writes through the application are missing after a trial.
 
-    `keys` identify those writes, and `way` is where a write goes without a fault.
+    `keys` identify those writes. `way` has the services, stores and files that a write reaches
+    without a fault.
     """
 
     keys: Sequence[str]
@@ -29,11 +30,11 @@ class LostWrites:
     stopped: Collection[str]
     """The services that a fault has stopped."""
     hops: Mapping[str, Sequence[Hop]] | None = None
-    """The hops of each key, or None unless the whole traffic was recorded."""
+    """The path of each write between services and stores; None if the recording is incomplete."""
     holders: Mapping[str, Collection[Holder]] = field(default_factory=dict)
-    """Where each key is now."""
+    """The tables and queues that hold each write now, by its key."""
     losses: Mapping[str, Sequence[FileLoss]] = field(default_factory=dict)
-    """What a power failure has taken from each container."""
+    """The file changes that a power failure has lost, by container."""
     shrunk: Collection[KeptFile] = ()
     """The files that keep writes, and are shorter than before the trial."""
     files_with_last: Collection[KeptFile] = ()
@@ -50,9 +51,10 @@ class LostWrites:
     suggest_volumes: SuggestVolumes = suggest_volumes
 
     def diagnose(self) -> Cause | None:
-        """Return the first likely cause that the evidence shows for an application's lost writes.
+        """Return the likeliest cause of an application's lost writes that the evidence supports.
 
-        It has no remedy if it only follows from a loss in a store, which gets its own.
+        If the loss only follows from a store's own loss, the cause suggests no remedy, since the
+        store's diagnosis does.
         """
         causes = [self._unsynced, self._rewritten]
         if not self.is_unreadable:
@@ -61,9 +63,9 @@ class LostWrites:
 
     @property
     def _row(self) -> Holder | None:
-        """The table or similar place that still holds most of the writes which reads cannot find.
+        """The table or queue that still holds most of the writes that the application can't show.
 
-        Only a place in which writes normally end up counts.
+        It only counts if writes normally end up there. None if there is no such place.
         """
         counts = Counter(one for key in self.keys for one in self.holders.get(key, ()))
         usual = (one for one, count in counts.most_common() if count > len(self.keys) / 2)
@@ -109,9 +111,10 @@ class LostWrites:
         return writes.unsynced_append(file)
 
     def _rewritten(self) -> Cause | None:
-        """Return the likely cause if a file that the application overwrites has lost its content.
+        """Diagnose lost writes as the result of overwriting a file in place, or return None.
 
-        A file that has lost its old content may have grown again since.
+        The sign is that the file has shrunk, or that old data is missing, since the file may have
+        grown again.
         """
         for kept in (one for one in self.way.files if one.place is Place.MOUNT):
             has_shrunk = kept in self.shrunk

@@ -93,9 +93,9 @@ class Replaying(Protocol):
         """Read a stored id back by replaying recorded `read` requests; return the last reply."""
 
     def open_pages(self) -> list[int]:
-        """Request a recorded visit's web pages; return the indexes of those that lost old text.
+        """Request a recorded visit's web pages, and check that they show their expected text.
 
-        Only pages count on which straybit's new writes have pushed the expected text off a list.
+        Return the indexes of the list pages from which straybit's own writes have pushed that text.
         """
 
 
@@ -160,9 +160,9 @@ class VisitClient(ApplicationClient):
             self._displaced.update(self._replayer.open_pages())
 
     def describe_gaps(self) -> Iterator[str]:
-        """Yield a gap for each web page on which straybit's writes pushed old text off a list.
+        """Yield a gap for each page of a recorded visit whose expected text could not be checked.
 
-        Such a page of a recorded visit could not always be checked.
+        That happens when the page is a list, and straybit's own writes have pushed the text off it.
         """
         for index in sorted(self._displaced):
             yield (

@@ -1,10 +1,9 @@
 """Which edits of one value count as kept. This module does no I/O.
 
-Theory of operation.
-An edit is kept if the page shows it, or one that was sent later. So the ledger can judge edits
-like any other writes, although only one of them is ever there.
-But the next edit would hide a loss. So the page is read before each, and what it lacks then
-stays lost.
+Theory of operation. An edit is kept if the value's web page shows it, or an edit that was sent
+later. So the workload can judge edits like any other writes, although the application only holds
+the last. But the next edit would hide a loss. So the page is read before each edit, and an edit
+that is missing then stays lost.
 """
 
 from __future__ import annotations
@@ -16,8 +15,8 @@ from collections.abc import Collection
 class EditHistory:
     """Tracks successive edits of one value in an application, to tell which of them were kept.
 
-    The edits are sent one at a time. `shown` always has the keys of the edits that the value's web
-    page shows.
+    The edits are sent one at a time. In all methods, `shown` has the keys of the edits that the
+    value's web page shows now.
     """
 
     def __init__(self) -> None:
@@ -27,12 +26,13 @@ class EditHistory:
         self._pending: set[str] = set()
         """The edits that have failed, and may yet take effect."""
         self._lost: dict[str, int] = {}
-        """Each edit that was missing when another was sent, with the rank of that other."""
+        """Each edit that was missing when a later one was sent, with that later one's number."""
 
     def send(self, key: str, *, shown: Collection[str]) -> None:
-        """Record that the workload is about to overwrite the one value that it keeps editing.
+        """Record that the workload sends another edit of the one value that it keeps overwriting.
 
-        `shown` has the edits that the value's web page shows now. Any that it lacks count as lost.
+        `shown` has the keys of the edits that the value's web page shows now. An acknowledged edit
+        is marked as lost if the page shows neither it nor a later one.
         """
         missing = self._find_missing(shown)
         rank = self._ranks[key] = next(self._next_rank)

@@ -36,7 +36,7 @@ POLL_INTERVAL_S = 0.1
 def values_in(output: str, keys: Collection[str]) -> CountedValues:
     """Return the workload's values that appear in the output of a `read` command, by key.
 
-    A corrupted id counts even if the right one is there, too.
+    If both a corrupted and an intact form of a value appear, the corrupted one is returned.
     """
     counts = count_values(output)
     values = {key: value_of(key) for key in counts}
@@ -101,10 +101,10 @@ class VisitorPair(KeyConnection, BatchReader):
         return value_of(key) if answer is True else None
 
     def require_true_reads(self) -> None:
-        """Raise TargetError if reading from the application shows ids that it has not stored.
+        """Raise TargetError if the application's read could show an id that is not really stored.
 
-        A read may echo its own query, or show what only the writer's session has. Call this after
-        some writes have been read back.
+        A read may echo its own query, or show data that only the writer's login session has. Call
+        this after some writes have been read back.
         """
         if self.client.asks_for_one:
             id = value_of(self._latest).decode()
@@ -153,9 +153,10 @@ class VisitorPair(KeyConnection, BatchReader):
 
 
 class EditingPair(VisitorPair):
-    """Lets the workload use an application in which each write replaces the one before.
+    """Lets the workload write through an application that keeps only the latest value written.
 
-    See `edits.py`.
+    An example is a page that each write edits. `edits.py` explains when such a write counts as
+    lost.
     """
 
     def __init__(self, client: ApplicationClient) -> None:

@@ -156,9 +156,10 @@ def await_application(client: ApplicationClient) -> None:
 
 
 def blame_missing_writes(client: ApplicationClient) -> None:
-    """Raise ProofError if an application shows some of a client's test writes, but not all.
+    """Raise ProofError if test writes through an application are only partly read back.
 
-    Call this when the client seems not to work, to get a more precise error.
+    Call this when the workload's client for the application seems not to work, to get a more
+    precise error.
     """
     try:
         prove(client, patience_s=MIN_PATIENCE_S)
@@ -168,9 +169,9 @@ def blame_missing_writes(client: ApplicationClient) -> None:
 
 
 def require_no_echo(client: ApplicationClient, id: str, written: Written) -> None:
-    """Raise ProofError if reading from an application shows an id that nobody has written.
+    """Raise ProofError if the application's read merely echoes the id that it is asked for.
 
-    The read is like that of the given write, with another id.
+    To find out, this repeats the read of a real write with an id that nobody has written.
     """
     other = next(new_ids())
     try:
@@ -235,7 +236,10 @@ def _as_proof_error() -> Iterator[None]:
 
 
 class _Trial:
-    """A series of test writes through an application without a fault, and their reading back."""
+    """Writes test ids through an application and reads them back, to check that both work.
+
+    No fault is applied meanwhile.
+    """
 
     def __init__(self, client: ApplicationClient) -> None:
         self._client = client
@@ -385,9 +389,9 @@ class _Trial:
         return _loss(f"{share} are missing {when}, although {client.read_name} shows others")
 
     def _is_page_full(self, shown_count: int, patience_s: float) -> bool:
-        """Return whether new writes fail to lengthen the application's list, as on a full page.
+        """Return whether the application's list of items has a page limit that hides some writes.
 
-        To find out, this writes two more ids.
+        To find out, this writes two more ids, and checks whether the list gets longer.
         """
         self._await([self._write(), self._write()], patience_s)
         missing = self._find_missing(list(self.written))

@@ -84,9 +84,10 @@ class IdTracker:
             self._first_event = event.seq + 1
 
     def read_hops(self) -> tuple[dict[str, list[Hop]], bool]:
-        """Return which services sent each written id to a store or received it, by its key.
+        """Return the path of each workload write between services and stores, by the write's key.
 
-        Also return whether the recording of that traffic is complete.
+        It comes from finding the write's id in the recorded network traffic. Also return whether
+        that recording is complete.
         """
         events = self._links.server.traffic(self._first_event).passages
         is_complete = not (events and 0 < self._first_event < events[0].seq)
@@ -101,9 +102,9 @@ class IdTracker:
     # -- the stores --------------------------------------------------------------------------------
 
     def find_holders(self, files: Collection[KeptFile]) -> dict[str, set[Holder]]:
-        """Return the places, such as tables, in which the stores have each written id, by its key.
+        """Search the stores for the workload's writes; return the tables or queues that hold each.
 
-        The SQLite databases among `files` are searched, too.
+        The result is by the write's key. The SQLite databases among `files` are searched, too.
         """
         holders = defaultdict(set)
         for holder, text in (*self._search_stores(), *self._search_sqlite(files)):
@@ -128,7 +129,10 @@ class IdTracker:
     # -- the files ---------------------------------------------------------------------------------
 
     def take_censuses(self) -> dict[str, Census]:
-        """List the files of each container that runs no store, if the tests run on a copy."""
+        """List the files in each of the application's containers, except those of stores.
+
+        Nothing is listed unless the tests run on a copy.
+        """
         names = self.containers if self._services.copy else ()
         results = self._own_data.take_censuses(names).items()
         return {name: census for name, census in results if isinstance(census, Census)}

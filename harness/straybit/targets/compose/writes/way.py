@@ -40,7 +40,7 @@ class Holder(NamedTuple):
 class FileRole(Enum):
     """How a write through an application changes a file or folder, such as by appending to it.
 
-    The members that best show that the data is stored there come first.
+    The members are ordered from the surest sign of stored data to what may be just a log.
     """
 
     FOLDER = "new files in"
@@ -85,7 +85,7 @@ class KeptFile(NamedTuple):
         return path == self.path or (has_log and path == f"{self.path}-wal")
 
     def contains(self, other: KeptFile) -> bool:
-        """Return whether this folder in a container contains the `other` file or folder."""
+        """Return whether this folder, in which writes are stored, contains another such path."""
         return self != other and self.container == other.container and self.covers(other.path)
 
 
@@ -115,7 +115,10 @@ class Way:
         return next((hop for hop in received if first and hop.service != first.service), None)
 
     def describe(self) -> str:
-        """Return a phrase on where the application stores a write, or "" if nothing was seen."""
+        """Return a phrase that names the queue, tables and files that get an application's writes.
+
+        Return an empty string if none was found.
+        """
         plain = [one for one in self.files if one.role is not FileRole.SQLITE]
         files = [one for one in plain if not any(other.contains(one) for other in plain)]
         places = sorted(map(str, self.holders))[:3]
@@ -127,9 +130,10 @@ class Way:
 
 
 def find_hops(events: Iterable[TrafficEvent], stores: Collection[str]) -> dict[str, list[Hop]]:
-    """Return which services sent each written id to a store or received it, in recorded traffic.
+    """Return the path of each workload write between services and stores, by the write's key.
 
-    The result is by key, and in order. `stores` are names of services.
+    A step is an event of the recorded network traffic that contains the write's id. The steps are
+    in order. `stores` are names of services.
     """
     hops: dict[str, dict[Hop, None]] = defaultdict(dict)
     for event in events:
@@ -153,9 +157,10 @@ def find_changed(before: Census, after: Census) -> list[str]:
 
 
 def find_new_folders(name: str, before: Census, after: Census, writes: int) -> Iterator[KeptFile]:
-    """Yield a container's folders that got a new file for most test writes, the busiest first.
+    """Yield the folders of a container in which the application creates a file for each write.
 
-    A temporary file is gone by the time of the listing `after`.
+    They are found by comparing the listings `before` and `after` some test writes, so temporary
+    files don't count. The folder with the most new files comes first.
     """
     new = after.files.keys() - before.all_files.keys()
     counts = Counter(after.folder_of(path, lambda _: False) for path in new)
@@ -176,10 +181,10 @@ def find_kept_files(
 
 
 def without_logs(files: Sequence[KeptFile], *, has_holders: bool) -> list[KeptFile]:
-    """Filter the files in which an application keeps writes, dropping those that may be just logs.
+    """Narrow the files that contain a write's id down to those that are data, and not logs.
 
-    A file that only contains a write's id may be a log, unless nothing else keeps that id. The
-    files that are most surely data come first.
+    A file that the application modifies in place may be a log, so it is only kept if no other file
+    or store has the id. The files that are most surely data come first.
     """
     others = [one for one in files if not one.role.is_in_place]
     chosen = others if others or has_holders else files

@@ -1,4 +1,4 @@
-"""Find the passwords of a recording whose names say nothing.
+"""Find the passwords of a recording that are in fields without a telling name.
 
 Theory of operation. A request shows that it is a login by what it does: it follows a page that
 asks for a password, or its reply has a token that later requests send. Which of its values is the
@@ -68,10 +68,10 @@ class Evidence:
         return self.follows_question(exchange) or self._opens_session(exchange)
 
     def follows_question(self, exchange: Exchange) -> bool:
-        """Return whether an HTTP request, such as a POST, submits a page that asked for a password.
+        """Return whether an HTTP request submits a web page that has a password field.
 
-        That is the first request after that page which may change data. Another try at the same
-        address counts, too.
+        It does if it is the first request after that page which may change data, such as a POST.
+        Another attempt at the same URL path counts, too.
         """
         earlier = (one for one in reversed(self._exchanges) if one.precedes(exchange))
         forms = (one for one in earlier if not one.is_asset and _INPUT.search(one.text))
@@ -115,7 +115,10 @@ class Evidence:
         return [*suspects, *self._suspects_in_path(exchange, has_others=bool(suspects))]
 
     def unseen_values(self, exchange: Exchange) -> list[Field]:
-        """Return the values in an HTTP request that may be a password, as no reply shows them."""
+        """Return the values in an HTTP request's body or query that may be a typed password.
+
+        Values that a reply shows are left out.
+        """
         suspects = self.suspects_in_login(exchange)
         typed = (one for one in suspects if one.place in (Place.BODY, Place.QUERY))
         unseen = (one for one in typed if not self.is_shown(one.value))
@@ -124,7 +127,8 @@ class Evidence:
     def _suspects_in_path(self, exchange: Exchange, *, has_others: bool) -> Iterator[Field]:
         """Yield the segments of a login request's URL path that may be a password.
 
-        They are those after a segment such as `login`, or else all if nothing else was sent.
+        These are the segments after one such as `login`. Without such a segment, all but the first
+        may be, unless the request has other values that may be the password.
         """
         if Before(self._exchanges, exchange).is_in_pages(exchange.path):
             return
@@ -173,7 +177,10 @@ class Evidence:
         return (is_repeated or _looks_like_key(one.value)) and not self.is_shown(one.value)
 
     def is_own_key(self, exchange: Exchange, one: Field) -> bool:
-        """Return whether a header or a cookie has a key-like value that no reply has given."""
+        """Return whether a request's header or cookie looks like the client's own API key.
+
+        A value that occurs in an HTTP reply does not count, since the server has issued it.
+        """
         if one.place not in (Place.HEADER, Place.COOKIE) or not _looks_like_key(one.value):
             return False
         if _is_harmless(one) or is_signature(exchange, one) or self.is_shown(one.value):

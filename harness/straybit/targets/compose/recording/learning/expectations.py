@@ -1,4 +1,4 @@
-"""What a recorded reply says about the reply to a request that succeeds."""
+"""Derive from a recorded HTTP reply how a replay can tell that its request has succeeded."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _HEADINGS = (r"<h1\b[^<>]*>([^<>]{4,80})</h1>", r"<title>([^<>]{4,80})</title>")
 
 
 def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable[str]) -> Expect:
-    """Return the conditions that an HTTP reply must meet in a replay, going by the recorded one.
+    """Derive from a recorded HTTP reply the conditions by which a replay recognises success.
 
-    `new_words` are the texts that differ in each replay, and `sent` has those of this request by
-    their names. The status says little: a refused form may get 200, and a lost session a
-    redirection.
+    The status alone is not enough: a refused form may get 200, and a lost session a redirection.
+    `new_words` are the texts that differ in each replay. `sent` has those that this request
+    contains, by their placeholders' names.
     """
     if exchange.status // 100 == 3 and (location := exchange.reply_header("location")):
         return Expect(status=exchange.status, to=_generalize(urlsplit(location).path, new_words))
@@ -41,8 +41,8 @@ def expect_like(exchange: Exchange, sent: Mapping[str, str], new_words: Iterable
 def _generalize(path: str, new_words: Iterable[str]) -> str:
     """Turn a URL path into a pattern, with `*` for each segment that may differ in a replay.
 
-    Those have a digit, or one of the `new_words`. A URL may have such a word in another case, and
-    with other characters for its spaces.
+    A segment may differ if it has a digit, or a text that each replay makes unique (`new_words`).
+    Case and punctuation are ignored in that comparison.
     """
     letters = list(filter(None, map(letters_of, new_words)))
     segments = []
@@ -53,9 +53,9 @@ def _generalize(path: str, new_words: Iterable[str]) -> str:
 
 
 def expect_page(exchange: Exchange, passwords: Iterable[str]) -> Expect:
-    """Return what a recorded web page must still show after a fault, such as its heading.
+    """Return the text that a recorded web page must still show after a fault, such as its heading.
 
-    For plain text, that is the start of the text.
+    For a reply in plain text, it is taken from the start of the body.
     """
     is_text = exchange.reply_header("content-type").startswith("text/plain")
     for pattern in (r"\A\s*(.{4,40})",) if is_text else _HEADINGS:

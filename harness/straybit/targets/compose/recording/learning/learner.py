@@ -40,9 +40,10 @@ _STYLES = (
 class Candidate:
     """One untried candidate for a recorded visit: a choice of recorded HTTP requests to replay.
 
-    `secrets` has the values of its variables, and `stores_id_in` names the field that gets the
-    workload's id. It `ignores_upload` if it sends a file, but reads something else back. It
-    `may_edit` something that exists if its read is the same for every write.
+    `secrets` has the values of its environment variables. `stores_id_in` names the field that gets
+    the workload's id. `ignores_upload` means that it uploads a file, but reads something else back.
+    `may_edit` means that its read is the same for every write, so each write may overwrite the
+    last.
     """
 
     visit: Visit

@@ -1,4 +1,4 @@
-"""The text of a recording that stands for the id, and the names that each write needs anew."""
+"""Find the saved text that a replay replaces by an id, and the names that it must make unique."""
 
 from __future__ import annotations
 
@@ -30,8 +30,9 @@ _TYPED = _NAMING | {
 class Word:
     """A text in recorded HTTP requests, such as a title, that a replay may replace by a new one.
 
-    If it `is_new`, it means the same wherever it occurs. Otherwise it is an ordinary word.
-    If it `ignores_case`, the application has changed its case, as a wiki does with a file's name.
+    If it `is_new`, it is distinctive enough to be replaced wherever it occurs. Otherwise it is an
+    ordinary word, which may also occur by chance. If it `ignores_case`, the application has changed
+    its case, as a wiki does with a file's name.
     """
 
     text: str
@@ -40,9 +41,10 @@ class Word:
 
     @property
     def pattern(self) -> str:
-        """A regular expression that finds a recorded text in a value of an HTTP request.
+        """A regular expression that finds a text which the user typed, in an HTTP request's field.
 
-        An ordinary word must be the whole value, or the name of a file.
+        If that text is an ordinary word, it only matches the whole value, or a file's name without
+        its extension.
         """
         text = re.escape(self.text)
         if self.ignores_case:
@@ -56,8 +58,8 @@ class Word:
 class Mark:
     """A text that the user saved during a recording, which a replay replaces by a unique id.
 
-    The request `write` has sent it in `field`, and the replies in `shown_by` show it. A file that
-    is not text has no `word`, and gets the id at its end.
+    The HTTP request `write` has sent it in `field`, and the replies in `shown_by` show it. For an
+    uploaded binary file, `word` is None, and the id is appended to the file instead.
     """
 
     write: Exchange
@@ -69,9 +71,10 @@ class Mark:
 def find_marks(
     exchanges: Sequence[Exchange], passwords: NamedPasswords, suggested: str
 ) -> list[Mark]:
-    """Return the texts that recorded requests saved and later replies show, the likeliest first.
+    """Find the texts that the user may have saved: sent in a request, and shown in a later reply.
 
-    There is at most one for each field. `suggested` is a word that the user was asked to save.
+    The likeliest comes first, and each field of a recorded HTTP request gives at most one.
+    `suggested` is a word that the user was asked to save.
     """
     login_path = passwords.logins[0].path if passwords.logins else None
     ranked: dict[str | bytes, tuple[tuple[int, ...], Mark]] = {}
@@ -142,7 +145,7 @@ def stem_of(filename: str) -> str:
 def _rank(mark: Mark, before: Before, suggested: str) -> tuple[int, ...]:
     """Return a sort key that is highest for the recorded text that the user most likely saved.
 
-    The content of a file is worth more than its name, and the last thing saved is the goal.
+    An uploaded file's content ranks above its name, and a later request above an earlier one.
     """
     field, text = mark.field, mark.word.text if mark.word else ""
     return (
@@ -184,9 +187,10 @@ def find_names(writes: Sequence[Exchange], before: Before) -> Iterator[Word]:
 
 
 def _find_spelling(name: Field, fields: Sequence[Field]) -> str:
-    """Return a name without its extension, as the application spells it.
+    """Return the name of an uploaded file or a new item as the application will store it.
 
-    A form may send the name of an uploaded file again, in the case under which it will be stored.
+    The extension is removed. If a form repeats a file's name in another case, that spelling is
+    used.
     """
     if name.place is Place.FILE_NAME:
         for field in fields:
@@ -196,10 +200,11 @@ def _find_spelling(name: Field, fields: Sequence[Field]) -> str:
 
 
 def _was_asked_for(name: str, before: Before) -> bool:
-    """Return whether the client has sent a name before any reply had it.
+    """Return whether the recorded browser sent a name before any HTTP reply contained it.
 
-    A wiki shows the name of a page that does not exist yet, after a search or in its empty form.
-    An address may have the name with other characters for its spaces.
+    Such a name is the user's own invention, even if a reply repeats it: a wiki shows the name of a
+    page that does not exist yet, after a search or in its empty form. A URL may have the name with
+    other characters for its spaces.
     """
     letters = letters_of(name)
     if len(letters) < MIN_WORD_LENGTH or letters.isdigit():

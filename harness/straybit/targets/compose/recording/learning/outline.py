@@ -40,7 +40,7 @@ from straybit_faults.visit.records import ID, NAME, Request, Section, Take, Visi
 from straybit_faults.visit.templates import fill, literal, placeholders_in
 
 MIN_KEY_LENGTH = 20
-"""The shortest name of a user that may be the key of an API, beside a made-up password."""
+"""The shortest user name in HTTP Basic that may really be an API key, with a dummy password."""
 
 _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 
@@ -49,10 +49,10 @@ _ORDINARY_ACCEPT = ("*/*", "text/html", "image/")
 class Style:
     """The options with which a recording is turned into HTTP requests to replay.
 
-    With `is_thorough`, the replay fetches its tokens for each write, traces every value that it
-    can, and keeps the requests that are seldom needed. With `has_context`, it keeps the headers
-    that a browser adds, such as `Referer`. With `renames`, it gives a new name to everything that
-    the user has named.
+    With `is_thorough`, the replay fetches new tokens for each write, takes as many values as it can
+    from earlier replies, and keeps the requests that are seldom needed. With `has_context`, it
+    keeps the headers that a browser adds, such as `Referer`. With `renames`, it makes up new names
+    for the things that the user has created.
     """
 
     is_thorough: bool = False
@@ -61,9 +61,9 @@ class Style:
 
 
 class Outline:
-    """Builds one candidate for a recorded visit: the HTTP requests to replay, ending in a read.
+    """Chooses the recorded HTTP requests that a replay needs to log in, write and read back.
 
-    Raises RecordingError.
+    The result is one candidate for a recorded visit. Raises RecordingError.
     """
 
     def __init__(
@@ -125,7 +125,10 @@ class Outline:
     # -- requests ----------------------------------------------------------------------------------
 
     def _add(self, section: Section, exchange: Exchange) -> None:
-        """Add a recorded HTTP request to a visit, with those that supply its tokens and ids."""
+        """Add a recorded HTTP request to the visit being built, with the requests that it needs.
+
+        Those supply its cookies, tokens and ids.
+        """
         if exchange in self._requests[section]:
             return
         translate = partial(self._translate, section, exchange)
@@ -162,9 +165,10 @@ class Outline:
         return self._style.has_context or name not in CONTEXT_HEADERS
 
     def _own_cookies(self, section: Section, exchange: Exchange) -> str:
-        """Return a `cookie` header for a replay if the browser has made a cookie from a token.
+        """Return an explicit `cookie` header for a replayed HTTP request, or "" if it needs none.
 
-        Otherwise return "", since the replay's cookie jar has all other cookies.
+        It needs one if the browser itself has put a token into a cookie. The replay's cookie jar
+        handles all cookies that the server sets.
         """
         earlier = (one for one in self._story.exchanges if one.precedes(exchange))
         of_server = {name for one in earlier for name in cookies_set_by(one)}
@@ -243,9 +247,9 @@ class Outline:
         return f"${{{self._variables.name(value, kind, origin)}{encoding}}}"
 
     def _take(self, user: Section, source: Source, name: str) -> str:
-        """Return the placeholder for a value that a replay must extract from an earlier reply.
+        """Make a replay extract a value from an earlier HTTP reply; return the value's placeholder.
 
-        `user` is the section whose request needs the value, such as `read`.
+        `user` is the section of the recorded visit that needs the value, such as `read`.
         """
         section = self._section_for(user, source)
         takes = self._takes[section, source.exchange]
@@ -259,10 +263,10 @@ class Outline:
         return placeholder(known)
 
     def _section_for(self, user: Section, source: Source) -> Section:
-        """Return the section of a visit, such as `login`, in which to fetch a token or an id.
+        """Return the section of a recorded visit, such as `login`, that fetches a token or an id.
 
-        `user` is the section that needs the value. A token belongs to a session, so a read cannot
-        use that of a write. An id is the write's own.
+        `user` is the section that needs the value. A token belongs to one session, so the section
+        `read` cannot use one that `write` has fetched. The id of a saved item comes from `write`.
         """
         story, exchange = self._story, source.exchange
         if user in ("login", "pages") or story.is_of_login(exchange):
@@ -278,7 +282,7 @@ class Outline:
 
 
 def _texts_of(request: Request) -> Iterator[str]:
-    """Yield the fixed texts of an HTTP request in a visit, with its placeholders blanked out."""
+    """Yield the literal parts of a recorded visit's HTTP request, without its placeholders."""
     for template in texts_in(to_builtins(request)):
         yield fill(template, defaultdict(lambda: "\0"))
 

@@ -53,8 +53,8 @@ class _Sending:
 class Passwords:
     """Finds the passwords in all recorded HTTP requests, so that no saved file contains one.
 
-    `variables` are the user's own environment variables. Without `saved`, any request may be the
-    login.
+    `variables` are the user's own environment variables. `saved` is the request that stored the
+    user's text; the login must precede it. If it is None, any request may be the login.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class Passwords:
         """The requests that have a password in a field, or seem to be a login, in order."""
         self._find_others({text for name, text in variables.items() if is_secret_name(name)})
         self.private = [value for value in self._sendings if self._is_private(value)]
-        """The passwords that are no ordinary word, so they mean the same wherever they occur."""
+        """The passwords that are no ordinary word, so that any occurrence gives them away."""
 
     # -- finding them ------------------------------------------------------------------------------
 
@@ -86,9 +86,10 @@ class Passwords:
                 self._sendings.setdefault(one.value, _Sending(exchange, one, is_certain))
 
     def _find_unnamed_logins(self) -> list[Exchange]:
-        """Find the recorded logins whose password field has no telling name; note their secrets.
+        """Find the recorded login requests in which no field is named like a password.
 
-        Return the requests that go to the URL of the first such login.
+        Mark the values that may be their passwords as secret. Return the requests that go to the
+        same URL path as the likeliest of them.
         """
         evidence, saved = self._evidence, self._saved
         earlier = [one for one in self._exchanges if not saved or one.precedes(saved.write)]
@@ -111,9 +112,9 @@ class Passwords:
         return [one for one in logins if one.path == logins[0].path]
 
     def _find_others(self, known: set[str]) -> None:
-        """Record which values in HTTP requests other than the login may be passwords.
+        """Find the values that may be secrets in recorded HTTP requests other than the login.
 
-        `known` are the user's other secrets.
+        `known` has the secrets from the user's environment variables.
         """
         evidence = self._evidence
         for exchange, values in evidence.values.items():
@@ -128,9 +129,10 @@ class Passwords:
                 self._note(exchange, [one], is_certain=False)
 
     def _may_log_in(self, exchange: Exchange) -> bool:
-        """Return whether a recorded HTTP request may be the login, if no other one seems to be.
+        """Return whether a recorded HTTP request could be the login, when no other login was found.
 
-        An application can attach a login to a session that it has begun earlier.
+        Any request that may change data before the user's write could be. It need not set a cookie,
+        since an application can log in a session that it has begun earlier.
         """
         if self._saved is None or "authorization" in exchange.headers:
             return False
@@ -159,9 +161,10 @@ class Passwords:
         return one in self._fields or (one.value in self.private and not is_user(one))
 
     def inside(self, exchange: Exchange, one: Field) -> Iterator[tuple[str, str, str]]:
-        """Yield a regex for each password inside a request's field, the password, and its encoding.
+        """Find the passwords inside a field of an HTTP request, to replace them by placeholders.
 
-        Raises RecordingError if a replay cannot encode it as the field does.
+        For each, yield a regex that matches it, the password, and the name of its encoding. Raises
+        RecordingError if a replay could not produce that encoding.
         """
         parts = {part.value for part in values_in(one) if self.is_password(part)}
         if one.name == "referer":
@@ -214,7 +217,10 @@ class Passwords:
         return is_found or has_parts or any(value in text for value in long)
 
     def kind_of(self, password: str) -> str:
-        """Return `PASSWORD` or `SECRET`, to name the environment variable of a recorded secret."""
+        """Return the word for naming the environment variable that replaces a recorded secret.
+
+        That is `PASSWORD` if the secret is surely a password, and `SECRET` otherwise.
+        """
         return "PASSWORD" if self._sendings[password].is_certain else "SECRET"
 
     def origin_of(self, password: str) -> str:
@@ -236,9 +242,10 @@ def _is_ordinary(text: str) -> bool:
 
 
 def _spellings(password: str, *, is_in_url: bool) -> dict[str, str]:
-    """Return the spellings that a password may have in a request, each with its encoding's name.
+    """Return the encoded forms that a password may have in an HTTP request, such as base64.
 
-    In a URL, a replay can apply no encoding but that of the URL itself.
+    Each form is mapped to the name of its encoding. For a password in a URL, return only the plain
+    form, since a replay supports no further encoding there.
     """
     if is_in_url:
         return {password: ""}

@@ -26,7 +26,10 @@ _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)
 
 
 def find_current_times(text: str, exchange: Exchange) -> Iterator[str]:
-    """Yield the times of ISO 8601 in a request's text that agree with the `Date` of its reply."""
+    """Yield the ISO 8601 timestamps in an HTTP request that were the current time when it was sent.
+
+    That is judged by the `Date` header of its reply.
+    """
     for written in _TIME.findall(text):
         with suppress(ValueError, TypeError):
             answered_at = parsedate_to_datetime(exchange.reply_header("date"))
@@ -35,7 +38,10 @@ def find_current_times(text: str, exchange: Exchange) -> Iterator[str]:
 
 
 class Before:
-    """What a browser had seen and sent in a recording before one given HTTP request."""
+    """What a browser had seen and sent in a recording before one given HTTP request.
+
+    This tells the values that came from the server from those that the user or the browser made up.
+    """
 
     def __init__(self, exchanges: Sequence[Exchange], request: Exchange) -> None:
         self.exchanges = [one for one in exchanges if one.precedes(request)]
@@ -57,11 +63,14 @@ class Before:
         return {value for one in self.exchanges for value in cookies_set_by(one).values()}
 
     def is_in_pages(self, text: str) -> bool:
-        """Return whether a text occurs in a recording's earlier URLs or replies, except scripts."""
+        """Return whether the recorded browser had already seen a text, in a URL or in a reply.
+
+        JavaScript files do not count.
+        """
         return has_word(self._pages, text)
 
     def has(self, text: str) -> bool:
-        """Return whether a text occurs in any earlier URL, web page or script of a recording."""
+        """Return whether the recorded browser had already seen a text, in a URL, page or script."""
         return self.is_in_pages(text) or has_word(self._scripts, text)
 
 
@@ -73,5 +82,5 @@ def has_word(document: str, text: str) -> bool:
 
 
 def letters_of(text: str) -> str:
-    """Return the letters and digits of a text in lower case, which an address keeps of a name."""
+    """Reduce a text to its letters and digits in lower case, to compare a name with a URL."""
     return re.sub(r"[\W_]", "", text.lower())

@@ -64,16 +64,20 @@ class Sources:
                 yield Source(exchange, take, is_token(field), is_in_header)
 
     def _is_mere_mention(self, source: Source) -> bool:
-        """Return whether a value that a request needs stands only as plain text in an earlier page.
+        """Return whether a later request's value was found only in the text of an earlier web page.
 
-        A form is then a better source. A page may go on showing an old value, such as a revision,
-        but the form has the current one.
+        A form field is then a better source for a replay. A page may go on showing an old value,
+        such as a revision number, while the form has the current one.
         """
         is_page = source.exchange not in self._story.changes
         return is_page and bool(source.take.pattern) and not source.is_token
 
     def find_link(self, request: Exchange) -> Source | None:
-        """Return the earlier reply that gave a request's whole URL, if the server generated it."""
+        """Find the earlier HTTP reply with the link that a recorded request has followed, or None.
+
+        Only a link that the server may have generated for the saved item counts. A replay must
+        extract it anew.
+        """
         story = self._story
         segments = [one for one in fields_of(request) if one.place in (Place.PATH, Place.QUERY)]
         has_word = any(map(self._words.patterns_for, segments))
@@ -98,9 +102,10 @@ class Sources:
         return [one for one in self._story.usable if one.precedes(request)]
 
     def _candidates(self, request: Exchange, field: Field) -> Iterable[Exchange]:
-        """Return the earlier HTTP replies that may have given a request's value, likeliest first.
+        """Return the earlier HTTP replies from which a request may have taken a token or an id.
 
-        A login may renew a token, and only the first reply with an id has surely generated it.
+        The likeliest come first. That order matters, since a login may replace a token, and a later
+        reply may only repeat an id that an earlier one has generated.
         """
         story, earlier = self._story, self._earlier(request)
         if is_token(field):

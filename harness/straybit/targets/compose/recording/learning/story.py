@@ -1,4 +1,4 @@
-"""The part that each exchange of a recording plays, once the text of the id is chosen."""
+"""Sort the recorded HTTP requests into login, write, read and pages, given the saved text."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ _NO_PLAIN_PAGE = re.compile(r"log.?(in|out|off)|sign.?(in|out)|new|add|create|ed
 
 @dataclass(frozen=True)
 class NewWords:
-    """The texts in recorded requests that each replay must replace with new ones, by name.
+    """The texts of a recording, such as titles, that must be unique in each replay of it.
 
-    `kinds` says how to generate each.
+    They are stored by the names of their placeholders. `kinds` says how to generate each.
     """
 
     words: Mapping[str, Word]
@@ -45,11 +45,14 @@ class NewWords:
 
     @property
     def texts(self) -> dict[str, str]:
-        """The recorded text that each placeholder of a replay stands for, by its name."""
+        """The recorded texts that a replay replaces by new ones, by their placeholders' names."""
         return {name: word.text for name, word in self.words.items()}
 
     def patterns_for(self, field: Field) -> dict[str, str]:
-        """Return a regex and a placeholder for each text in a field that a replay must replace."""
+        """Return a regex and a placeholder for each text in an HTTP field that a replay must renew.
+
+        Such a text, like the title of a new item, must be unique in each replay.
+        """
         return {
             word.pattern: placeholder(name)
             for name, word in self.words.items()
@@ -57,23 +60,25 @@ class NewWords:
         }
 
     def sent_by(self, exchange: Exchange) -> dict[str, str]:
-        """Return the texts in a recorded request that a replay must replace, by their names.
+        """Return the distinctive texts in a recorded HTTP request that each replay makes unique.
 
-        Ordinary words, which may mean something else there, are left out.
+        The result is by their placeholders' names. Ordinary words are left out, since they may
+        occur by chance.
         """
         sent = {one for field in fields_of(exchange) for one in self.patterns_for(field).values()}
         new = ((name, word) for name, word in self.words.items() if word.is_new)
         return {name: word.text for name, word in new if placeholder(name) in sent}
 
     def occur_in(self, exchange: Exchange) -> bool:
-        """Return whether a recorded request has any text that each replay must replace."""
+        """Return whether a recorded HTTP request has a text that must be unique in each replay."""
         return any(map(self.patterns_for, fields_of(exchange)))
 
 
 def _may_have(field: Field, word: Word) -> bool:
-    """Return whether a word in an HTTP request can be the text that the user typed, and no route.
+    """Return whether a word in an HTTP request's field can be text that the user typed.
 
-    An ordinary word in a URL path is part of a route, unless it is the name of a file.
+    An ordinary word that is a whole segment of the URL path cannot: it belongs to the application's
+    route.
     """
     return word.is_new or field.place is not Place.PATH or field.value != word.text
 
@@ -81,8 +86,8 @@ def _may_have(field: Field, word: Word) -> bool:
 class Story:
     """Sorts the HTTP requests of a recording into the login, the write and the rest.
 
-    `mark` is the text that the user has saved, and `exchanges` are those with the server that got
-    it.
+    `mark` is the text that the user has saved. `exchanges` are the requests to the server that
+    received that text, with their replies.
     """
 
     def __init__(self, exchanges: Sequence[Exchange], mark: Mark, passwords: Passwords) -> None:
@@ -132,7 +137,7 @@ class Story:
         return basic_login(self.mark.write)
 
     def find_setter(self, cookie: str, user: Exchange) -> Exchange | None:
-        """Return the recorded request that a new session must repeat to get a cookie, if any."""
+        """Return the recorded HTTP request that a replay must repeat to get a cookie, or None."""
         setters = [
             one for one in self.usable if one.precedes(user) and cookies_set_by(one).get(cookie)
         ]
@@ -180,7 +185,7 @@ class Story:
         return any(map(finder.find_value, fields))
 
     def may_be_new_id(self, field: Field) -> bool:
-        """Return whether a value in a recorded request may be a new id for the saved data."""
+        """Return whether a value in a recorded HTTP request may be the newly saved item's id."""
         value = field.value
         if field.place is Place.COOKIE or " " in value or not value:
             return False
@@ -191,7 +196,10 @@ class Story:
         return is_id_name(field.name) and field not in self._sent_before
 
     def is_old_address(self, address: str) -> bool:
-        """Return whether a URL, or the start of one, was recorded before the user saved data."""
+        """Return whether a URL, or its start, was known before the recorded user saved an item.
+
+        Such a URL cannot contain the id of that new item.
+        """
         is_of_write = f"{self.mark.write.path}/".startswith(f"{address.rstrip('/')}/")
         return is_of_write or self.before.is_in_pages(address)
 
@@ -203,18 +211,18 @@ class Story:
     def writes_before(self, read: Exchange, *, is_thorough: bool) -> list[Exchange]:
         """Return the recorded HTTP requests that saved the data which a later one reads back.
 
-        A read may be a POST that the client has repeated until the data showed. If that counted
-        as a part of the write, its failure would withdraw the application's acknowledgement.
+        Earlier repetitions of that read are left out, as when a client polls with a POST. As a part
+        of the write, a failed poll would make an acknowledged write look unacknowledged.
         """
         changes = self.changes if is_thorough else self.writes
         earlier = (one for one in changes if one.precedes(read))
         return [one for one in earlier if one is self.mark.write or not _is_repeated_by(one, read)]
 
     def new_words(self, *, renames: bool) -> NewWords:
-        """Return the recorded texts that each replay must make anew.
+        """Return the texts of the recorded HTTP requests that must be unique in each replay.
 
-        Those are the saved text, the names of new things, and the values that the browser has made
-        up.
+        Those are the text that the user saved, the names of new items, and values that the browser
+        has generated.
         """
         earlier = [one for one in self.changes if self.is_before_write(one)]
         names = [
@@ -273,7 +281,7 @@ def _is_repeated_by(first: Exchange, later: Exchange) -> bool:
 def _is_plain_page(exchange: Exchange) -> bool:
     """Return whether a recorded request is for a web page that is safe to request repeatedly.
 
-    Opening a form may create a draft, and a query may have a token or a time.
+    A form is not, since opening it may create a draft. Nor is a URL whose query has a token.
     """
     is_shown = exchange.headers.get("sec-fetch-dest", "document") == "document"
     is_success = exchange.method == "GET" and exchange.status == 200

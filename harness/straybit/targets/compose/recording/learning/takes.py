@@ -55,9 +55,9 @@ def cookies_set_by(exchange: Exchange) -> dict[str, str]:
 class TakeFinder:
     """Finds rules with which a replay can extract values, such as tokens, from one HTTP reply.
 
-    `words` has the recorded text of each value that every replay makes anew, by its name. If the
-    reply `may_grow` with each write, as a list does, only such a word can tell a value from the
-    others.
+    `words` has the recorded texts that each replay makes unique, by their placeholders' names. If
+    the reply `may_grow` with each write, as a list does, the right value can only be found by its
+    nearness to such a text.
     """
 
     def __init__(self, exchange: Exchange, words: Mapping[str, str], *, may_grow: bool) -> None:
@@ -118,7 +118,8 @@ class TakeFinder:
     def _json_paths(self, is_wanted: Callable[[str], bool]) -> list[str]:
         """Return the key paths of the wanted values in a JSON reply, the shortest first.
 
-        Paths through a list that may grow are left out, since a place in it says nothing.
+        If the reply may grow with each write, paths with a list index are left out, since the index
+        may change.
         """
         try:
             leaves = list(_walk(json.loads(self._reply.text), ()))
@@ -151,9 +152,10 @@ class TakeFinder:
                 yield from self._narrow(escaping, [pattern, rf"{pattern}(?![\w/?-])"])
 
     def _narrow(self, base: Take, patterns: list[str]) -> Iterator[Take]:
-        """Yield rules that extract a value from a reply by regex, the unambiguous ones first.
+        """Yield candidate rules for extracting a value from an HTTP reply by regular expression.
 
-        The later ones say which of several matches to take.
+        Rules whose matches all agree come first. The later ones also say which of several matches
+        to take.
         """
         takes = [replace(base, pattern=pattern) for pattern in patterns]
         anchors = [name for name, text in self._words.items() if text in self._reply.text]
@@ -186,9 +188,10 @@ class TakeFinder:
 
 
 def _is_named_by(left: str, field: Field) -> bool:
-    """Return whether a value found in an HTTP reply is really that of a later request's field.
+    """Return whether a value's match in an HTTP reply is its real source, and no coincidence.
 
-    A long value is. A short one needs a fitting label, such as `id=`, in the text before it.
+    A long value cannot match by chance. A short one needs a label before it, such as `id=`, that
+    fits the field in which a later request sends the value.
     """
     if len(field.value) >= MIN_UNIQUE_LENGTH:
         return True
