@@ -14,7 +14,7 @@ from straybit.chaos.history.problems import Problem
 
 
 class Loss(NamedTuple):
-    """The result of erasing a store's data: a receipt for each node that lost files.
+    """Proof that a store's data was erased before a restore, for each node that lost files.
 
     `survivors` describes any data that may have survived.
     """
@@ -57,9 +57,9 @@ class Drill(Examiner, Protocol):
         """
 
     def prepare_store(self) -> str:
-        """Prepare the stores for a backup's test, so that they act like large, slow ones.
+        """Make the stores behave like large, slow ones before their backup is tested.
 
-        Return why that failed, or "".
+        Return why that failed, or an empty string.
         """
 
     def churn(self) -> str:
@@ -99,8 +99,9 @@ class Drill(Examiner, Protocol):
         """Kill all nodes whose data is about to be erased, at one instant."""
 
     def lose_data(self, pattern: str) -> Loss:
-        """Erase the data of the killed nodes, by giving them new containers and empty volumes.
+        """Erase the data of the nodes that were killed for a restore test.
 
+        They get new containers and empty volumes.
         `pattern` matches the values that they have stored.
         """
 

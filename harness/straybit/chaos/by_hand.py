@@ -66,11 +66,11 @@ class ManualFaults:
 
     @contextmanager
     def timed(self) -> Iterator[None]:
-        """Keep restarts in a `with` block from waiting until their services are ready.
+        """Make restarts in a `with` block return at once, so that a recovery is timed accurately.
 
-        Probes will tell when they are.
-        An engine checks a container's health only every few seconds.
-        Waiting for that would add to the time of the recovery.
+        Probes will tell when the services are ready.
+        The container engine checks a container's health only every few seconds, and waiting for
+        that would add to the recovery time.
         """
         was_timed = self._is_timed
         self._is_timed = True
@@ -80,7 +80,7 @@ class ManualFaults:
             self._is_timed = was_timed
 
     def _waits_for(self, members: Collection[object]) -> bool:
-        """Return whether a restart of these nodes should block until they are ready.
+        """Return whether `cluster.restart` should block until the given nodes are ready.
 
         It does so only for a single node, and not while a recovery is being timed.
         A member of a group may not become ready without the other members.

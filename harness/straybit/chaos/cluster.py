@@ -472,7 +472,7 @@ def faults_of(cluster: Cluster) -> list[FaultPeriod]:
 
 
 def keep_data(cluster: Cluster) -> None:
-    """Keep the test data that straybit's drivers have written in the stores after the run."""
+    """Stop straybit from deleting the test data that it wrote to the stores when the run ends."""
     cluster._site.keep_data()
 
 
@@ -503,7 +503,7 @@ def with_workload(
     max_writes: int = MAX_WRITES,
     is_test: bool = True,
 ) -> Iterator[None]:
-    """Make the cluster run a workload around each fault that is applied in a `with` block.
+    """Enable straybit's own writes and reads around every fault applied in a `with` block.
 
     Raises TargetError if the user's `clients` do not work.
     A loss of data before any fault is a failure if `is_test`; otherwise, there is no verdict.

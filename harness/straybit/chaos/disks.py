@@ -18,7 +18,7 @@ from straybit_faults.disk.protocol import FileStatus
 class StorageControl(Protocol):
     """An interface that injects faults into the disk and the clock of a storage node.
 
-    Each method returns the state `before` and `after` its change.
+    Each method returns a mapping with the affected setting or data `before` and `after` its change.
     """
 
     def rot(self, bucket: str, key: str, offset: int, bit: int) -> Mapping[str, Any]:
@@ -79,7 +79,7 @@ class FileDamage(ABC):
 
     @abstractmethod
     def find_copies(self) -> Mapping[str, str]:
-        """Return a damaged file of each node to which bit rot has spread from the first node."""
+        """Find the other nodes to which bit rot was replicated; return a damaged file of each."""
 
     def is_down(self) -> bool:
         """Return whether the node with a damaged file has exited, and is not coming back."""
@@ -91,7 +91,7 @@ class FileDamage(ABC):
 
 
 class NodeDisks(ABC):
-    """The disks of the nodes on which a fault such as a power failure or a full disk acts.
+    """An interface to the nodes' disks that one fault hits, such as a power failure or full disk.
 
     Methods raise InvalidTrial.
     """
@@ -148,9 +148,9 @@ class NodeDisks(ABC):
 
     @abstractmethod
     def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
-        """Describe a log line or an exit that shows that a disk was full, or return "".
+        """Return evidence that a node ran into its full disk, such as a log line or exit; or "".
 
-        `is_alone` means that no other fault could have caused a complaint.
+        `is_alone` means that no other fault could have caused an error in its log.
         """
 
     @abstractmethod
@@ -204,8 +204,9 @@ class Disks:
         return None
 
     def why_unwritten(self, service: str) -> str:
-        """Return why a test that saves data through the application cannot test a service's disk.
+        """Return why data that is saved through the application would not reach a service's disk.
 
+        A full disk then cannot be tested.
         Return "" if such writes would reach the service's volume.
         """
         return "only a compose file has an application"

@@ -24,7 +24,7 @@ class Retry(Enum):
     SLOWER = auto()
     """The system did badly on a busy machine.
 
-    Another attempt at the same speed could pass by luck, so it takes slower motion.
+    Another attempt at the same speed could pass by luck, so it must run in slower motion.
     """
     AGAIN = auto()
     """The machine spoiled the trial, so the test is repeated as it is."""
@@ -65,9 +65,9 @@ class TrialFailed(_TrialError, AssertionError):
         self.args = ("\n\n".join(filter(None, paragraphs)),)
 
     def reword_advice(self, *advice: Advice | Defect) -> None:
-        """Replace the paragraph of advice in the message of a test failure.
+        """Replace the advice, such as likely causes and remedies, in a test failure's message.
 
-        `advice_parts` keeps the original records.
+        The original advice stays available in `advice_parts`.
         """
         old, self.advice = self.advice, "\n".join(describe_advice(advice))
         self.args = (str(self).replace(old, self.advice),)
@@ -84,7 +84,7 @@ class EarlyLossError(LateHarmError):
 class LaggingReplicaError(EarlyLossError):
     """An error for a replica that lacked writes before any fault, although its peers had them.
 
-    Only load on the machine can excuse that.
+    It fails the test, unless load on the test machine explains the lag.
     """
 
 
@@ -138,7 +138,7 @@ class UndescribedError(UnsupportedError):
 
 
 def traceback_from(frame: FrameType | None) -> TracebackType | None:
-    """Return the traceback of an exception that is raised in `frame`."""
+    """Build a traceback that makes an exception look as if it was raised in a given frame."""
     trace: TracebackType | None = None
     while frame is not None:
         trace = TracebackType(trace, frame, frame.f_lasti, frame.f_lineno)

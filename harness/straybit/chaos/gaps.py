@@ -25,7 +25,7 @@ ACCEPT_KEY = "accept_gaps"
 ALL_DATA = "data"
 PRIVATE_DISKS = "private-disks"
 NO_START = "no start"
-"""The risk of a service that does not start on its own data."""
+"""The kind of harm that is reported if a service cannot start with its stored data."""
 MAX_DESCRIBED_GAPS = 5
 
 _PLAIN_NAME = re.compile(r"[\w./:-]*[\w./-]")
@@ -43,7 +43,7 @@ class Gap:
 
     @classmethod
     def of_data(cls, owner: str, place: str, sentence: str) -> Gap:
-        """Return a record (a gap) that a test could not check a folder or a table for loss.
+        """Return a gap that says that a test could not check a folder or a table for lost data.
 
         Without a `place`, the gap is about all data of the store or service `owner`.
         """
@@ -51,7 +51,7 @@ class Gap:
 
 
 def name_service_gap(service: str) -> str:
-    """Return the name under which a user can accept that a service was not tested."""
+    """Return the entry of `accept_gaps` that lets tests pass although a service is not tested."""
     return f"service:{service}"
 
 
@@ -71,8 +71,8 @@ class DefectError(TrialFailed):
 def find_unread(history: TrialHistory) -> Iterator[Gap]:
     """Yield a gap for each part of the user's data that a trial could not check for loss.
 
-    Yield none if the system has not recovered, or the test has left a node down.
-    The trial or the test reports that itself.
+    Yield none if the system has not recovered, or the test has left a node down, since that is
+    reported separately.
     """
     if history.away or (history.probes and history.probes[-1].problems):
         return

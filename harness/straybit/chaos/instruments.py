@@ -32,7 +32,7 @@ HealthCheck = Callable[[], Iterable[str]]
 
 @dataclass(frozen=True)
 class HealthProbe:
-    """One way to find out whether a system works, such as an upload or the health commands."""
+    """A named function that tests whether the system works, such as by an upload or a command."""
 
     name: str
     run: Callable[[], Iterable[Problem]]
@@ -55,7 +55,7 @@ class HealthProbe:
 
     @classmethod
     def of_user(cls, name: str, check: HealthCheck) -> HealthProbe:
-        """Return a probe that calls a user's health check, and reports its lines as problems."""
+        """Wrap a user's health function as a probe; each string that it returns is a problem."""
         return cls(name, lambda: reported(check()))
 
 
@@ -96,13 +96,14 @@ class InstrumentedSystem(System):
     changes_uploads = False
     """Whether a faulty balancer changes S3 uploads. `prepare` sets this and `uploads`."""
     uploads: GeneratedTraffic | None = None
-    """The S3 requests that `drive` sends. They are in a log, and not among its answers."""
+    """The S3 requests that `drive` sends. It logs them, and does not return their replies."""
     probe_log: OperationLog | None = None
 
     def with_checksum(self, checksum: str) -> System:
-        """Return a variant of the system whose S3 uploads carry the given kind of checksum.
+        """Return a view of the system for one trial, whose S3 uploads carry the given checksum.
 
-        It serves one trial. Raises ValueError.
+        `checksum` names the algorithm.
+        Raises ValueError.
         """
         return self
 
@@ -120,9 +121,9 @@ class InstrumentedSystem(System):
         return bool(self.backend.away())
 
     def has_unsent_traffic(self) -> bool:
-        """Return whether a trial has yet to send some of the kinds of S3 upload that it planned.
+        """Return whether straybit must go on sending S3 uploads, to cover every planned kind.
 
-        If so, it keeps calling `drive`, even after every flip has happened.
+        If so, the trial keeps calling `drive`, even after every flip has happened.
         That is never so without `checksum=`, since the test may mean only its own client's uploads.
         """
         has_unsent_kinds = self.uploads is not None and self.uploads.has_unsent_kinds
@@ -138,9 +139,9 @@ class InstrumentedSystem(System):
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
         """Return the probes that tell whether the system works, the quickest first.
 
-        `is_disrupted` asks for those that notice the loss of a node or a link.
-        The stores have worked from the time `since`.
-        What a service that needs them did before that time is no proof that it works.
+        With `is_disrupted`, return probes that notice the loss of a node or a link.
+        `since` is the time from which the stores have worked.
+        Only what a caller has done after that time proves that it works.
         """
         return [HealthProbe.of_user(STEADY_PROBE, self.steady)]
 
@@ -190,14 +191,18 @@ class InstrumentedSystem(System):
         return ()
 
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
-        """Find out where the writes of a failed trial are stored now.
+        """Find out where a failed trial's writes are stored now, to help explain their loss.
 
-        Call this before an experiment to find the failure's cause changes that.
+        Call this before any experiment that looks for the failure's cause, since that may move
+        them.
         """
         return WriteTrace()
 
     def explain_risks(self, history: TrialHistory, risks: Sequence[Risk]) -> Iterable[Advice]:
-        """Return the causes of the harm in a trial, with remarks. This changes nothing."""
+        """Return advice on what caused a trial's harm, such as lost writes.
+
+        This does not change the system.
+        """
         return ()
 
     def find_update(self) -> PendingUpdate:

@@ -13,7 +13,7 @@ from straybit.chaos.examiner import Examiner
 
 
 class NewContainers(Examiner, Protocol):
-    """An operation that gives some nodes new containers, until the end of the test.
+    """A maintenance operation that replaces some nodes' containers for the rest of the test.
 
     Methods raise InvalidTrial.
     """
@@ -49,7 +49,7 @@ class ImageChange(NewContainers, Protocol):
 
 
 class ApplicationChange(Examiner, ABC):
-    """An event, such as a reboot or an update, that stops nodes of a copy of the application.
+    """An event, such as a reboot or a new version, that stops and restarts services of the copy.
 
     The `nodes` stay down until the container engine or compose starts them.
     Methods raise InvalidTrial.
@@ -83,7 +83,7 @@ class ApplicationChange(Examiner, ABC):
         return ""
 
     def explain_doubt(self) -> str:
-        """Return why this reboot or update would prove nothing even if it did no harm, or ""."""
+        """Return why this test of a reboot or an update has no verdict even without harm, or ""."""
         return ""
 
     def quote_log(self) -> str:
@@ -92,9 +92,9 @@ class ApplicationChange(Examiner, ABC):
 
 
 class Machine(ApplicationChange):
-    """An operation that simulates a reboot of the machine on which all nodes run.
+    """A simulated reboot of the machine on which all nodes run.
 
-    `holders` are the nodes on its `disks` that receive the workload's data.
+    `holders` are the nodes that keep the workload's data on that machine's `disks`.
     """
 
     disks: NodeDisks
@@ -123,7 +123,7 @@ class MemberChange(Protocol):
 
 
 class Arrival(MemberChange, Protocol):
-    """The addition of a node to a cluster. It gets the same description as the node `peer`."""
+    """An operation that adds a node to the cluster, described like the existing node `peer`."""
 
     peer: str
 
@@ -156,7 +156,7 @@ class Maintenance:
     """
 
     def describe_stop(self, node: str) -> str:
-        """Return a line that says so if a node did not stop gracefully and was killed; or ""."""
+        """Return a remark for the report if a node had to be killed as it did not stop; or ""."""
         return ""
 
     def examine_stop(self, node: str) -> Examiner | None:

@@ -42,9 +42,9 @@ class ClusterNetwork(Protocol):
 
 
 class NetworkToxic(Fault):
-    """A fault, such as latency, that a test makes a proxy apply by calling `cluster.toxic`.
+    """A network fault, such as latency, that a proxy adds when a test calls `cluster.toxic`.
 
-    `applied` comes from `ClusterNetwork.toxic`.
+    `applied` is the context manager from `ClusterNetwork.toxic` that adds and removes it.
     """
 
     def __init__(
@@ -65,7 +65,7 @@ class NetworkToxic(Fault):
 
     @override
     def receipts(self) -> list[str]:
-        """Return the proof that a proxy fault is in place: a line for each link that lists it.
+        """Return proof that a network fault is set up: what the proxy lists for each link.
 
         Toxiproxy only confirms that it has such a fault (a toxic), and not that it has acted.
         """
@@ -118,7 +118,10 @@ class ProxyPerLink:
 
 
 class ResettingNetwork(ProxyPerLink):
-    """A simulated network, which cuts links by resetting connections, as it has no listeners."""
+    """A simulated network that cuts a link by resetting its connections.
+
+    It has no listening sockets that it could close instead.
+    """
 
     @contextmanager
     def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:

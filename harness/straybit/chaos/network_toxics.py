@@ -38,7 +38,7 @@ def network_toxic(
 
 
 def _list_toxics(server: ProxyServer, name: str) -> Iterator[ListedToxic]:
-    """Yield the proxy faults (toxics) called `name` that a proxy server lists on any link."""
+    """Ask a proxy server which links have the network fault `name`, and yield its settings."""
     for link, proxy in server.proxies().items():
         for toxic in proxy.toxics:
             if toxic.name == name:

@@ -39,7 +39,7 @@ class S3Service(Protocol):
         """Return the URL of each S3 service that is in use."""
 
     def routes(self, mode: Mode) -> Mapping[str, S3Route]:
-        """Return how to connect to each S3 service, for clients with the given checksum mode."""
+        """Return the connection settings for each S3 service, to suit a client's checksum mode."""
 
 
 class NodeCommands:
@@ -140,7 +140,7 @@ class Site:
         return sorted(set(nodes))
 
     def store_with_leader(self, among: Collection[str] | None = None) -> Store:
-        """Return the first store that can have a leader node.
+        """Return the first of the cluster's stores in which straybit can tell which node leads.
 
         With `among`, one of those nodes must be able to lead it. Raises UnsupportedError.
         """
@@ -150,9 +150,9 @@ class Site:
         raise UnsupportedError(self.commands.leader_advice)
 
     def leader(self, among: Collection[str] | None = None, *, cut_off: Collection[str] = ()) -> str:
-        """Return the leader of the first store that has one.
+        """Return the leading node of the first store in the cluster that has a leader.
 
-        Raises InvalidTrial if there is none in time.
+        Raises InvalidTrial if no node leads within the time limit.
         """
         store = self.store_with_leader(among)
         others = set() if among is None else store.nodes.keys() - set(among)
@@ -177,7 +177,7 @@ class FaultValue(Protocol):
     """
 
     def bind(self, site: Site) -> Fault | Sequence[Fault]:
-        """Return the concrete faults that this description of a fault means on a cluster.
+        """Turn a test's description of a fault into objects that can apply it to this cluster.
 
-        Raises FlipIdError if the cluster cannot have them.
+        Raises FlipIdError if the fault is impossible there.
         """

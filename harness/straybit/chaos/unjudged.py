@@ -23,9 +23,9 @@ from straybit.target import State, System
 
 
 class UnjudgedFaults:
-    """Tracks the faults that a test applies outside its trials, until a repair judges them.
+    """Tracks the faults that a test applies directly, until `expect_recovery` judges their harm.
 
-    It keeps a checkpoint of the system's state from before the first of these faults.
+    It keeps a snapshot of the system's data from before the first of these faults.
     """
 
     def __init__(self, log: FaultLog, workloads: Workloads) -> None:
@@ -39,13 +39,17 @@ class UnjudgedFaults:
         """The time before which the end of a fault no longer starts a timed recovery."""
 
     def clear(self) -> None:
-        """Forget the state that was recorded before the test's faults outside a trial."""
+        """Discard the snapshot of the system that was taken before the test's direct faults.
+
+        Those are the faults that it applies outside a trial, as with `cluster.kill`.
+        """
         self._checkpoint = None
 
     def begin_recording(self, trials: Trials, system: System) -> None:
-        """Record the system's state and start the workload, before a fault outside a trial.
+        """Snapshot the system's data and start the workload, before a fault like `cluster.kill`.
 
-        Do nothing if a trial is running, or if an earlier fault has already caused this.
+        That lets `expect_recovery` find harm later.
+        Do nothing if a trial is running, or if this was already done for an earlier fault.
         """
         if trials.is_running or self._valid_checkpoint(trials):
             return
@@ -59,9 +63,11 @@ class UnjudgedFaults:
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:
-        """Return the data that the system must hold once a test has undone its own faults.
+        """Return the reference data with which the system's data is compared after a recovery.
 
-        If the system `is_undamaged`, that may be its current state.
+        That is its current data if it `is_undamaged` and all services answer, since the test may
+        have stored more.
+        Otherwise, it is the data from the start of the test, if that was recorded.
         """
         if self.first_state is None:
             return system.golden()
@@ -73,11 +79,12 @@ class UnjudgedFaults:
         return self.first_state
 
     def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
-        """Return a probe that fails while a test's fault still keeps a service down.
+        """Return an extra probe that fails as long as one of the test's faults is still active.
 
-        A user's nodes may pass their own probes while one of them is down.
-        The model of S3 gets no such probe, since its probes notice that by themselves.
-        Nor does a test that has replaced all probes with its own.
+        Only faults that keep a service down count.
+        A user's own probes may pass while a node is down, so they are not enough.
+        Return no probe for straybit's model of S3, whose probes notice that, or for a test that has
+        replaced all probes with its own.
         """
 
         def unrepaired() -> list[Problem]:
@@ -97,7 +104,10 @@ class UnjudgedFaults:
         return [HealthProbe("faults", unrepaired, is_symptom=False)]
 
     def _valid_checkpoint(self, trials: Trials) -> Checkpoint | None:
-        """Return the state recorded before the test's faults, unless a trial has run since."""
+        """Return the snapshot of the system from before the faults that the test applied directly.
+
+        Return None if there is none, or if a trial has run since and made it outdated.
+        """
         checkpoint = self._checkpoint
         if checkpoint is None or trials.is_running or checkpoint.at < _last_trial_at(trials):
             return None
@@ -107,7 +117,7 @@ class UnjudgedFaults:
     def judged_by_repair(
         self, trials: Trials, system: InstrumentedSystem, *, budget_s: float
     ) -> Iterator[None]:
-        """Time the system's recovery from the repair that a test makes in a `with` block.
+        """Time and judge the recovery after the `with` block of `cluster.expect_recovery`.
 
         The verdict covers everything since the first fault that no trial has judged.
         """
@@ -151,6 +161,6 @@ class UnjudgedFaults:
 
 
 def _last_trial_at(trials: Trials) -> float:
-    """Return when a trial last began or ended."""
+    """Return the latest time at which one of the test's trials began or ended."""
     times = [trial.released_at or trial.started_at for trial in trials.made if trial.begun]
     return max(times, default=-math.inf)

@@ -83,9 +83,10 @@ class UpdateRehearsal:
             self.trials.set_aside(trial)
 
     def _note_working(self, moves: Sequence[str]) -> None:
-        """Note for the report whether an update can be undone, given that the old images work.
+        """Report whether an application can be rolled back, after its old images have started.
 
-        An old image may start on data that has moved, and take the database for an empty one.
+        That is unknown if the new version has moved data: an old image may then start, and take the
+        database for an empty one.
         """
         if not moves:
             self.trials.update_notes.append(CAN_GO_BACK)

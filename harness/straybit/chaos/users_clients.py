@@ -39,7 +39,7 @@ class UsersStores:
         self._added: list[Store] = []
 
     def open(self) -> None:
-        """Try the user's own store clients without a fault, and set the workload up to use them."""
+        """Verify that the clients from `straybit_clients` work, and make the workload use them."""
         site = self._site
         unused = dict(self._clients)
         for store in site.stores():
@@ -104,10 +104,10 @@ class UsersStores:
         return ClientConnection(self._clients[node], timeout_s if has_threads else None)
 
     def _replaced_nodes(self, store: Store) -> list[str]:
-        """Return the nodes of a store that the workload reaches through the user's own clients.
+        """Return the nodes of a store for which a user's Python client replaces the commands.
 
-        These clients replace the description's commands for reading and writing.
-        An endpoint of S3 is not a command, and a node's only command may be `leader`.
+        Those are the description's commands for reading and writing.
+        So a node is left out if it is reached by S3, or has no such commands.
         """
         with_keys = [node for node, kinds in store.nodes.items() if KEY_KINDS.intersection(kinds)]
         return [
@@ -117,9 +117,10 @@ class UsersStores:
         ]
 
     def _with_clients(self, store: Store, nodes: Collection[str]) -> Store:
-        """Return a variant of a store that reaches the given nodes through the user's clients.
+        """Return a store's definition, changed to reach the given nodes through the user's clients.
 
-        A client reads as the other nodes' commands do, so that the nodes can be compared.
+        If other nodes keep their commands, the clients use only the kinds of request that those
+        offer, so that the nodes can be compared.
         """
 
         def connect(node: str, timeout_s: float) -> Connection:

@@ -1,4 +1,4 @@
-"""Check that the replicas of one log agree on the writes that they may keep or drop.
+"""Check that a store's replicas agree on the writes that the store is free to keep or drop.
 
 Those were never acknowledged, or came after the backup that was restored.
 """

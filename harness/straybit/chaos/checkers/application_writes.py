@@ -1,4 +1,4 @@
-"""Describe harm to the writes through an application, with old data apart from new."""
+"""Describe harm to the writes made through an application, and tell old data from new."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from straybit.chaos.workload.values import value_of
 
 
 def is_old(write: Operation, log: StoreLog) -> bool:
-    """Return whether one of the workload's writes had ended before the trial began."""
+    """Return whether a given write of the workload ended before the trial began."""
     return write.completed < log.layout.first_event
 
 
 def describe_harm(log: StoreLog, ledger: LedgerFindings, fault_at: float) -> Iterator[str]:
-    """Yield a line each for an application's lost, changed and unreadable writes, if any."""
+    """Yield failure messages about lost, changed or unreadable writes made via an application."""
     error = next(iter(ledger.unreadable.values()), log.layout.why_blind)
     for writes, fate in (
         (ledger.lost, "missing"),

@@ -1,4 +1,4 @@
-"""Decide which notice belongs to which flipped message.
+"""Decide which of the errors that a system reported (notices) is about which flipped message.
 
 A defence names the message that it rejected:
 a gossip frame by the CRC32C of its bytes, a request by its target.
@@ -27,9 +27,9 @@ from straybit_faults.wire import Direction
 
 
 def names_of(receipt: Receipt) -> frozenset[str]:
-    """Return the names by which an error report can refer to a message that a fault changed.
+    """Return the strings by which a logged error may identify a corrupted network message.
 
-    Those are the request's target and the message's checksum.
+    Those are the URL path of the request and the checksum of the message.
     """
     names: set[str] = set()
     if target := Answer(request=receipt.identity or "").about:
@@ -50,7 +50,7 @@ def object_of(receipt: Receipt) -> str:
 
 
 def _is_copy(receipt: Receipt, path: str) -> bool:
-    """Return whether a corrupted request carried the S3 object at `path` on to a replica.
+    """Return whether a corrupted request was a server replicating the S3 object at `path`.
 
     The path of such a request contains the object's bucket and key.
     A gateway may send such a request to each replica, and its own answer then covers them all.
@@ -90,7 +90,7 @@ def attribute(
     changed_names: Collection[str],
     recognized: Collection[int],
 ) -> dict[int, list[Notice]]:
-    """Match a system's error reports to the flipped messages that caused them.
+    """Match the errors that a system reported to the corrupted messages that caused them.
 
     Return the reports for each receipt, by its sequence number `seq` and in order of time.
     Reports from before a message was sent are ignored.
@@ -132,7 +132,7 @@ def attribute(
 def _rejected_by(
     notice: Notice, receipts: Sequence[Receipt], attributed: Mapping[int, Sequence[Notice]]
 ) -> list[Receipt]:
-    """Return the receipts of the flipped message that most likely caused a logged rejection."""
+    """Return the receipts of the corrupted message that most likely made a service log an error."""
     earlier = [receipt for receipt in receipts if _was_sent_before(receipt, notice)]
     if copies := [receipt for receipt in earlier if _is_copy(receipt, notice.about)]:
         return copies

@@ -66,9 +66,10 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
 
 
 def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
-    """Return how soon after a fault the nodes that it did not hit took writes again.
+    """Return how long the nodes that a fault spared needed to accept writes again.
 
-    If they did so in time, return the result of the user's slowest proxy where that is worse.
+    If they were in time, also time the writes through each of the user's proxies, and return the
+    worst result.
     Only the writes that had ended by `until` count.
     """
     direct = _through_any(history, store, spared_nodes(history, store), until=until)
@@ -124,7 +125,7 @@ def find_unavailable(history: TrialHistory) -> Iterator[StoreLog]:
 
 
 def has_every_write_failed(history: TrialHistory, store: StoreLog) -> bool:
-    """Return whether writes failed during some fault, and none was acknowledged while it lasted."""
+    """Return whether a store accepted no write, and failed some, while one of the faults lasted."""
     for period in history.periods:
         ended = math.inf if period.ended is None else period.ended
         during = [write for write in store.writes if period.applied <= write.began < ended]
@@ -180,7 +181,7 @@ def _last_successes(
 
 
 def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[Problem]:
-    """Yield a problem for each node whose requests keep failing or lagging since a fault."""
+    """Yield a problem for each node of a store that keeps failing requests or serving old data."""
     for node in store.layout.writers:
         writes = [write for write in store.writes if write.node == node]
         has_worked = all(write.is_ok for write in writes if write.began < fault_at)
@@ -204,10 +205,10 @@ def _failure_of(node: str, kind: ProblemKind, error: str) -> Problem:
 
 
 def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
-    """Return the nodes that must take writes again after a fault.
+    """Return the nodes that must accept writes again for a store to count as recovered.
 
-    Return none if any node refused writes before the fault: the store then has followers, and a
-    leader may become one.
+    Return none if any node refused writes before the fault.
+    The store then has read-only followers, and its leader may have become one.
     """
     if store.layout.has_no_followers:
         return store.layout.writers
@@ -222,9 +223,9 @@ def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
 def _first_lasting(
     operations: Sequence[T], has_failed: Callable[[T], object], since: float
 ) -> T | None:
-    """Return the first request at which failures in a row had lasted `SYMPTOM_S` seconds.
+    """Return the first request that shows that a node has kept failing for `SYMPTOM_S` seconds.
 
-    Return None if no series lasted that long.
+    Return None if no series of failed requests lasted that long.
     """
     failing_since = None
     for operation in operations:

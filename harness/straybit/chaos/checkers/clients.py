@@ -14,10 +14,10 @@ from straybit.target import Answer
 
 
 class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
-    """The replies that clients got in one trial, grouped by the harm that they show."""
+    """The system's replies to clients in one trial, grouped by the damage that they reveal."""
 
     driven: tuple[Answer, ...]
-    """The answers to the traffic that carried the faults."""
+    """The replies to the requests that were sent while the faults were active."""
     reread: tuple[Answer, ...]
     """The answers when the written data was read back, except for those in `inherited`."""
     inherited: tuple[Answer, ...]
@@ -34,12 +34,12 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def answers(self) -> tuple[Answer, ...]:
-        """All replies to clients in this trial, except those that show an earlier one's damage."""
+        """All replies that clients got in a trial, except those about an earlier trial's damage."""
         return self.driven + self.reread
 
     @property
     def misled(self) -> list[Answer]:
-        """The answers in which a client got wrong data and did not notice."""
+        """The replies in which the system gave a client wrong data, and the client accepted it."""
         return [answer for answer in self.answers if answer.wrong and not answer.noticed_by]
 
 
@@ -53,7 +53,7 @@ def describe_damage(answer: Answer) -> str:
 
 
 def first_sent_at(history: TrialHistory) -> float:
-    """Return when the first flip was sent; infinity if none was."""
+    """Return when a trial's first message with a flipped bit was sent; infinity if none was."""
     times = (receipt.sent for receipt in history.receipts if receipt.sent is not None)
     return min(times, default=math.inf)
 
@@ -76,9 +76,10 @@ def driven_answers(history: TrialHistory) -> list[Answer]:
 
 
 def check_clients(history: TrialHistory) -> ClientFindings:
-    """Group the replies that clients got in a trial by the harm that they show.
+    """Group the system's replies to clients in a trial by the damage that they reveal.
 
-    Damage that an earlier trial found is ignored, unless this trial used the same resource.
+    Damage that an earlier trial found is ignored, unless this trial has sent a request for the same
+    object or URL.
     """
     driven = driven_answers(history)
     used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))

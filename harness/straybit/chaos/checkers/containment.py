@@ -10,7 +10,7 @@ from straybit.journal import records
 
 
 def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each sign that a fault's damage spread beyond the service that it hit."""
+    """Yield a failure message for each sign that damage spread beyond the service a fault hit."""
     if record.reached:
         yield f"the damage spread to {', '.join(record.reached)}: {record.why}"
     for damage in damage_handed_on(findings.history, findings.spread):
@@ -24,7 +24,7 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
 
 
 def can_see_spread(findings: TrialFindings) -> bool:
-    """Return whether a trial could have seen damage spread from one node to another.
+    """Return whether a trial has the evidence to tell if damage spread between nodes.
 
     For that, it must have compared the nodes' state, the workload's data, or their disks.
     """
@@ -34,7 +34,7 @@ def can_see_spread(findings: TrialFindings) -> bool:
 
 
 def describe_unchecked(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each service that could not be checked for damage after a fault."""
+    """Describe each service to which damage may have spread unseen, since it is down or hangs."""
     receiver_was_harmed = record.local not in {records.Local.REFUSED, records.Local.IGNORED}
     if receiver_was_harmed:
         yield from findings.history.away

@@ -73,7 +73,7 @@ def _with_harmed_service(findings: TrialFindings, risk: Risk) -> Iterator[str]:
 
 
 def _stores_with(problems: Iterable[Problem], history: TrialHistory) -> Iterator[str]:
-    """Yield all nodes of each store in which a probe has found one of the given problems."""
+    """Yield the nodes of every store that is affected by one of the given probe failures."""
     for problem in problems:
         for layout in history.workloads:
             if _has_shown_in(problem, layout):

@@ -17,7 +17,7 @@ from straybit.chaos.history.records import Damage, TrialHistory
 
 
 def check_damage(history: TrialHistory) -> Spread:
-    """Return the wrong values that a trial found in the services' state, and how they spread."""
+    """Find the wrong values in the services' data during a trial, and trace how they spread."""
     spread = Spread(receivers_of(history), partial(_owner_of, history))
     excused_from, excused_until = excused_span(history)
     after_recovery = history.last_state(TrialStage.RECOVERY)
@@ -33,10 +33,11 @@ def check_damage(history: TrialHistory) -> Spread:
 
 
 def excused_span(history: TrialHistory) -> tuple[float, float]:
-    """Return the start and end of the period in which a briefly wrong state is not damage.
+    """Return the time span of a trial in which temporary changes of a node's state are harmless.
 
-    Nodes rightly see a peer differently while it is down, so the period begins with the trial's
-    first disruptive fault. It ends when a fault first corrupts a message.
+    Nodes rightly report a peer differently while it is down, so the span begins with the trial's
+    first disruptive fault.
+    It ends when a fault first corrupts a message.
     """
     if history.is_repair:
         return -math.inf, math.inf  # it may be what the test repairs
@@ -47,7 +48,10 @@ def excused_span(history: TrialHistory) -> tuple[float, float]:
 
 
 def receivers_of(history: TrialHistory) -> set[str]:
-    """Return the services that received a flipped message, or else those that any fault hit."""
+    """Return the services that a trial's faults hit directly, from which damage may spread.
+
+    If the trial has faults on links, those are the receivers of the affected messages.
+    """
     on_links = [period for period in history.faults if period.links]
     missed = [period for period in on_links if not period.receipts]
     periods = missed if on_links else history.periods
@@ -57,10 +61,11 @@ def receivers_of(history: TrialHistory) -> set[str]:
 
 
 def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
-    """Return the wrong values that reached services which no fault hit directly.
+    """Return the wrong values that one service of an application has passed on to another.
 
-    This applies only to an application without replicas. The verdict treats all its services as one
-    server, so it counts such a value as stored, and not as spread to another server.
+    This applies only to an application without replicas.
+    For the trial's outcome, all its services count as one server, so such a value counts as stored
+    and not as spread.
     """
     if history.application_replicas != ():
         return []
@@ -69,9 +74,9 @@ def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
 
 
 def is_receiver(history: TrialHistory, service: str) -> bool:
-    """Return whether a fault directly hit the server on which a service runs.
+    """Return whether a fault directly hit a service, or another one on the same server.
 
-    `Spread` may treat all services of an application as one server. This function never does.
+    Unlike `Spread`, this never treats a whole application as one server.
     """
     servers = {_server_of(history, receiver) for receiver in receivers_of(history)}
     return _server_of(history, service) in servers

@@ -25,7 +25,7 @@ class Delivery(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_complete(self) -> bool:
-        """Whether every fault has a receipt, and TCP acknowledged every changed message."""
+        """Whether every fault took effect, and the receiver's TCP acknowledged each bad message."""
         return not self.missed and all(receipt.delivered is not None for receipt in self.receipts)
 
     @property
@@ -36,7 +36,7 @@ class Delivery(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]]) -> Delivery:
-    """Return which faults reached the system, and which changed messages were read.
+    """Find out which faults of a trial took effect, and which corrupted messages were read.
 
     `notices` has the system's error reports about each receipt's message, in order of time.
     """
@@ -61,7 +61,7 @@ def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]
 
 
 def find_read_times(history: TrialHistory) -> dict[int, float]:
-    """Return when each message that a fault changed was read, by its receipt's number."""
+    """Return when the receiver read each message that a fault hit, by receipt sequence number."""
     answers = driven_answers(history)
     read_times = {}
     for period in history.faults:
@@ -84,9 +84,10 @@ def is_in_proxy(receipt: Receipt) -> bool:
 
 
 def needs_reading(receipt: Receipt, period: FaultPeriod) -> bool:
-    """Return whether a fault in a message takes effect only once the receiver reads it.
+    """Return whether a fault on a network message has no effect until the receiver reads it.
 
-    A delay or a dropped message takes effect at once.
+    That is true of corruption.
+    Delaying or dropping a message takes effect at once.
     """
     return receipt.is_about_content and not receipt.dropped and not period.only_delays
 

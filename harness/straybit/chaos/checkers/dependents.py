@@ -33,7 +33,10 @@ def stores_work_since(history: TrialHistory) -> float:
 
 
 def find_failed_dependent(history: TrialHistory, risk: Risk) -> str:
-    """Return the caller or proxy that is to blame for a kind of harm, or "" if a store may be."""
+    """Return the caller or user's proxy that caused a failed recovery or failover, if any.
+
+    Return an empty string if a store may be the cause, or for any other kind of harm.
+    """
     if risk is Risk.NO_FAILOVER and (until := history.reverted) is not None:
         stores = find_unavailable(history)
         proxies = [check_availability(history, store, until=until).proxy for store in stores]
@@ -65,14 +68,14 @@ def find_any_failed_dependent(history: TrialHistory) -> str:
 
 
 def lacks_only_subscription(history: TrialHistory) -> bool:
-    """Return whether the only problem left is a caller that has not resubscribed to its store."""
+    """Return whether a recovery failed only because a caller did not renew its pub/sub channels."""
     last = history.rounds(TrialStage.RECOVERY)[-1:]
     kinds = {problem.kind for probes in last for problem in probes.failures}
     return kinds == {ProblemKind.UNSUBSCRIBED}
 
 
 def find_stranded(history: TrialHistory) -> ProbeResult | None:
-    """Return the last failed probe of a caller that never worked during the fault, or None.
+    """Return the last probe of a caller during the fault if that probe failed, or else None.
 
     This applies only if the test required callers to work during the fault.
     """
@@ -84,9 +87,9 @@ def find_stranded(history: TrialHistory) -> ProbeResult | None:
 
 
 def has_store_returned(history: TrialHistory) -> bool:
-    """Return whether the faults took a store down, and it came back with its data.
+    """Return whether a trial's faults hit a store without erasing its data.
 
-    That is false if they only hit the callers of stores.
+    Return False if they hit only the services that use the stores.
     """
     if any(period.emptied_services for period in history.periods):
         return False
@@ -95,8 +98,9 @@ def has_store_returned(history: TrialHistory) -> bool:
 
 
 def excused_exits(history: TrialHistory) -> set[str]:
-    """Return the services whose exit is not a crash, because another service was down.
+    """Return the services that may exit in a trial without that counting as a crash.
 
+    They may exit because a service that they need was down.
     Their restart policy must start them again.
     """
     was_away = bool(history.rot) or any(period.is_outage for period in history.periods)
@@ -112,13 +116,16 @@ def keeps_exiting(history: TrialHistory) -> bool:
 
 
 def blameless(history: TrialHistory) -> set[str]:
-    """Return the callers that need not work yet, since a store or another service is down."""
+    """Return the callers that are not to blame for a failed recovery, as they wait for another.
+
+    The service that they wait for may be a store or a caller.
+    """
     return set(history.dependents) - {find_failed_dependent(history, Risk.NO_RECOVERY)}
 
 
 def own_budget_since(history: TrialHistory) -> float | None:
-    """Return the time from which a caller that still fails gets its own recovery budget.
+    """Return when the stores recovered, which starts the time limit for a caller's recovery.
 
-    That is when the stores recovered. Return None unless only a caller still fails.
+    Return None unless the stores work and a caller still fails.
     """
     return stores_work_since(history) if find_failed_dependent(history, Risk.NO_RECOVERY) else None

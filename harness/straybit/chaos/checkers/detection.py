@@ -70,10 +70,12 @@ def check_detection(history: TrialHistory, answers: Iterable[Answer]) -> Detecti
 def _gather_notices(
     history: TrialHistory, answers: Iterable[Answer], own_names: set[str]
 ) -> list[Notice]:
-    """Return the errors that the system and its clients reported during a trial.
+    """Return the errors that the system and its clients reported, as evidence of detected flips.
 
-    Trials share no clients, and usually no system. An error of one that is not shared counts for
-    this trial whichever message it names, unless a flip has changed that message in the meantime.
+    If only this trial uses the client or system that reported an error, the error counts for this
+    trial whichever message it names.
+    The exception is an error about a message that a flip has changed.
+    Trials never share clients, and rarely share a system.
     """
     notices = []
     exclusive = [_as_notice(answer) for answer in answers if answer.noticed_by]

@@ -26,9 +26,9 @@ from straybit.quoting.excerpts import one_line
 
 
 class TrialFindings:
-    """The results of all checkers for one history, each computed at most once.
+    """Everything that a trial's recorded history shows, such as lost data and recovery time.
 
-    Create a new one when the history has grown.
+    Each finding is computed at most once, so create a new object when the history has grown.
     """
 
     def __init__(self, history: TrialHistory) -> None:
@@ -56,7 +56,7 @@ class TrialFindings:
 
     @cached_property
     def data(self) -> list[DataFindings]:
-        """The checkers' results on each workload's data, and on the user's own data."""
+        """The findings on lost or wrong data, for each workload and for the user's own data."""
         return check_data(self.history)
 
     @property
@@ -66,7 +66,7 @@ class TrialFindings:
 
     @cached_property
     def rots(self) -> list[RotFindings]:
-        """The checker's results for each file that bit rot has damaged."""
+        """For each file with bit rot, whether it did harm, and was detected and repaired."""
         return [RotFindings(rot, self.history) for rot in self.history.rot]
 
     @property
@@ -84,14 +84,14 @@ class TrialFindings:
 
     @cached_property
     def data_problems(self) -> tuple[str, ...]:
-        """Lines about the writes that are missing, changed or unreadable, worst first."""
+        """Failure messages about missing, changed or unreadable writes, the worst first."""
         harm = [line for data in self.data for line in data.harm]
         unread = [line for data in self.data for line in sentences(data.unread)]
         return tuple(map(one_line, [*harm, *unread]))
 
     @property
     def rot_harm(self) -> list[str]:
-        """Lines about the wrong data that came from files with bit rot."""
+        """Failure messages about wrong data that came from files with bit rot."""
         return [line for rot in self.rots for line in rot.harm]
 
     @property
@@ -120,7 +120,7 @@ class TrialFindings:
 
     @property
     def is_latent(self) -> bool:
-        """Whether damage showed only after a trial's ordinary last event, such as a restart."""
+        """Whether damage was hidden until the trial's final routine event, such as a restart."""
         if not self.history.had_aftershock or self.is_sticky or self.rot_harm:
             return False
         return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
@@ -151,7 +151,7 @@ class TrialFindings:
 
     @cached_property
     def final_state(self) -> StateReading:
-        """The last reading of the services' state, which says which did not answer, and why."""
+        """The final snapshot of the services' data, which also says who did not answer, and why."""
         after_recovery = self.history.last_state(TrialStage.RECOVERY)
         if after_recovery.unresponsive:
             return after_recovery
@@ -169,17 +169,21 @@ class TrialFindings:
 
     @property
     def silent(self) -> list[str]:
-        """The services that no longer report their state, with no lag or error to explain it."""
+        """The services that no longer answer when asked for their data, for no known reason.
+
+        Known reasons are an error message, or replication lag.
+        """
         state = self.final_state
         explained = {*state.lagging, *state.errors}
         return [service for service in self.unresponsive if service not in explained]
 
     @cached_property
     def hung(self) -> tuple[str, ...]:
-        """The services that hang after the fault.
+        """The services that count as hung after the fault.
 
-        Those are the ones that no longer report their state, or else the ones that the faults hit,
-        if the system no longer passes its probes.
+        Those are the services that no longer answer when asked for their data.
+        If there are none, but the system keeps failing its probes, they are the services that the
+        faults hit.
         """
         if not self.unresponsive and (self._has_never_answered or self._aftershock_problems):
             return tuple(sorted(receivers_of(self.history)))
@@ -187,7 +191,7 @@ class TrialFindings:
 
     @property
     def _has_never_answered(self) -> bool:
-        """Whether all probes of the recovery have failed after a fault changed a message.
+        """Whether the system has failed every probe since a fault corrupted one of its messages.
 
         This applies only to a system whose services have no state to compare.
         """
@@ -215,7 +219,7 @@ class TrialFindings:
 
     @cached_property
     def _stalls(self) -> list[str]:
-        """Lines about workload requests that failed while a node refused a file with bit rot."""
+        """Messages about workload requests that failed after a node rejected a damaged file."""
         if not any(rot.refusal for rot in self.rots):
             return []
         return [line for data in self.data for line in data.describe_stalls()]
@@ -245,9 +249,10 @@ class TrialFindings:
 
     @property
     def stays_broken(self) -> bool:
-        """Whether the system did not recover, although the test left no service down.
+        """Whether the system failed to recover, although the test had left no service stopped.
 
-        A node may refuse to use a damaged file, as long as that stalls no workload.
+        A node that refuses to use a damaged file does not count, as long as the workload's requests
+        still succeed.
         """
         if any(rot.refusal for rot in self.rots) and not self._stalls:
             return False

@@ -14,7 +14,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
-    """Yield each reason why a trial's forced resync of a replica proves nothing."""
+    """Yield each reason why a trial that forced a replica into a full resync has no verdict."""
     if history.why_not_outrun:
         yield history.why_not_outrun
     for copy in history.full_copies:
@@ -28,7 +28,7 @@ def doubts_about_copies(history: TrialHistory) -> Iterator[str]:
 
 
 def has_unread_copy(history: TrialHistory) -> bool:
-    """Return whether a replica finished a full resync only after its data had been read back."""
+    """Return whether straybit read a replica's data too early, before its full resync finished."""
     for copy in history.full_copies:
         reading = _audit_of(copy, history)
         if reading and copy.receipt and reading.began < copy.receipt.at:

@@ -28,7 +28,7 @@ MAX_NAMED_HOSTS = 3
 
 
 def excuse_slowness(findings: TrialFindings, limit_s: float) -> str:
-    """Return a sentence that blames a busy machine for a service's slow recovery, or ""."""
+    """Explain how load on the test machine may have delayed a recovery, or return ""."""
     history = findings.history
     if not (load := history.load.excuse or history.load.overload):
         return ""
@@ -50,7 +50,7 @@ def _is_still_starting(findings: TrialFindings) -> bool:
 
 
 def _answers_slowly(findings: TrialFindings, limit_s: float) -> bool:
-    """Return whether the system recovered in time, and later only timed out on a busy machine."""
+    """Return whether a recovery was in time, and only machine load made later probes time out."""
     history = findings.history
     rounds = history.rounds(TrialStage.RECOVERY)
     kinds = {failure.kind for failure in findings.recovery.failures}
@@ -76,7 +76,10 @@ def _was_busy(history: TrialHistory, seconds: float, *, since: float) -> bool:
 
 
 def blame_seal(findings: TrialFindings) -> str:
-    """Return how the copy's blocked outside calls explain all of a trial's failures, or ""."""
+    """Explain a failed recovery by the sealed copy's blocking of a service's outside calls.
+
+    Return an empty string unless that explains all failures of the trial.
+    """
     history = findings.history
     blocked = _nodes_with(history, HindranceKind.NEW_BLOCKED_CALL)
     if not blocked or findings.has_wrong_data:

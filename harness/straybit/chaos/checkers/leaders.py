@@ -33,7 +33,10 @@ class Handover:
 
 
 def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover] | None:
-    """Return the changes of leader in a store, or None if its logged writes cannot show them."""
+    """Infer a store's changes of leader from which nodes accepted the workload's writes.
+
+    Return None if the writes cannot show who leads.
+    """
     log = next((one for one in write_logs(history) if one.layout.name == survey.name), None)
     if log is None or not survey.only_leaders_write:
         return None
@@ -54,9 +57,10 @@ def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover]
 
 
 def _amid(writes: Sequence[Operation], others: Sequence[Operation]) -> Iterator[float]:
-    """Yield the times at which a node took writes while another node did, too.
+    """Yield the times at which two nodes both accepted writes, as if both were leaders.
 
-    Those are the start and end of each of its writes that fell between two of the other's.
+    Those are the start and end of each write to the first node that fell between two writes to the
+    second.
     """
     starts = [other.began for other in others]
     ends = sorted(other.ended for other in others)

@@ -55,7 +55,7 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     split_on: tuple[str, ...] = ()
     """The replicas that lack one of the `split` writes."""
     unverified: tuple[Operation, ...] = ()
-    """The writes that no node has shown, and that may be behind a read that failed."""
+    """The writes that no node has returned, but that a node whose read failed may have."""
     out_of_reach: int = 0
     """How many writes could only be read through a node that the test left down."""
     expired: int = 0
@@ -85,13 +85,16 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def write_logs(history: TrialHistory) -> list[StoreLog]:
-    """Return a log of the workload's writes for each store. A batch of messages is one write."""
+    """Return the workload's recorded writes, grouped by store, including sends to brokers.
+
+    A batch of messages counts as one write.
+    """
     topics = history.layouts_of(DataModel.MESSAGES)
     return [*store_logs(history), *(StoreLog(layout, history.log) for layout in topics)]
 
 
 def store_logs(history: TrialHistory) -> list[StoreLog]:
-    """Return a log of the default workload's reads and writes of keys for each store."""
+    """Return the default workload's recorded reads and writes, grouped by store."""
     layouts = history.layouts_of(DataModel.ONCE)
     if history.ended is None:
         return [StoreLog(layout, history.log) for layout in layouts]
@@ -100,9 +103,9 @@ def store_logs(history: TrialHistory) -> list[StoreLog]:
 
 @dataclass(frozen=True, eq=False)
 class FinishedLog:
-    """A cache key that identifies the request log of a finished trial.
+    """A finished trial's recorded requests, wrapped so that their analysis can be cached.
 
-    Two cache keys are equal only if they hold the very same objects.
+    As cache keys, two of these are equal only if they hold the very same objects.
     """
 
     ended: float
@@ -225,12 +228,12 @@ def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:
 
 
 def fault_began_at(history: TrialHistory) -> float:
-    """Return when the first fault began."""
+    """Return when a trial's first fault began, or when the trial did if it has no fault."""
     return min((period.began for period in history.periods), default=history.start)
 
 
 def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
-    """Return a line each for a store's lost, changed and unreadable writes, if it has any."""
+    """Return failure messages about a store's lost, changed and unreadable writes."""
     describe = partial(describe_origin, since=fault_at)
     if ledger.backup_at is not None:
         describe = partial(describe_origin, since=ledger.backup_at, event="the backup")
@@ -270,7 +273,7 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
 
 
 def shards_of(store: StoreLayout) -> list[str]:
-    """Return a store's nodes that are not known to be replicas of any of its data.
+    """Return the nodes of a store that are treated as shards, since no replication is known.
 
     Such a node may lack any write, as long as another node has it.
     """

@@ -49,7 +49,7 @@ def measure_slowdown(load: MachineLoad, seconds: float, *, since: float) -> Slow
 
 
 def _worst_slowdown(load: MachineLoad) -> Slowdown:
-    """Return a busy machine's slowdown, assuming that its worst load lasted all the time."""
+    """Estimate how much machine load slowed a trial, as if the peak load had lasted throughout."""
     share = OVERLOAD_SHARE if load.overload else 0.0
     if not load.excuse:
         return Slowdown(1 / (1 - share))
@@ -86,7 +86,7 @@ def _total_s(losses: list[LostTime]) -> float:
 
 
 def load_for_waits(history: TrialHistory) -> MachineLoad:
-    """Return the load on the test machine that a trial allows for by extending its timeouts.
+    """Return the measured machine load for which a trial's timeouts should be extended.
 
     Return no load for a system that collapses under load, since more time would not help.
     """
@@ -94,7 +94,7 @@ def load_for_waits(history: TrialHistory) -> MachineLoad:
 
 
 def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float) -> float:
-    """Return how much of a timeout is left at `at`, not counting time lost to a busy machine."""
+    """Return the seconds left of a timeout, whose clock stops for time lost to machine load."""
     elapsed_s = at - since
     left_s = timeout_s - measure_slowdown(load, elapsed_s, since=since).net_s(elapsed_s)
     return left_s if left_s > TOLERANCE_S else 0.0
@@ -104,10 +104,10 @@ def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float)
 
 
 def excusable_slowdown(history: TrialHistory, seconds: float, *, since: float) -> Slowdown:
-    """Return how much a busy test machine may have slowed down a time span of `seconds`.
+    """Return the slowdown that load on the test machine can explain in a given time span.
 
-    A system that collapses under load stays slow afterwards, so for it any load gives the largest
-    possible slowdown.
+    A system that collapses under load stays slow afterwards.
+    For such a system, any load explains the largest possible slowdown.
     """
     load = history.load
     if history.traits.collapses_under_load and load.excuse:

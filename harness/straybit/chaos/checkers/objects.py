@@ -43,9 +43,9 @@ ROTTEN = "returned a byte that was corrupted on disk"
 
 @dataclass
 class _Object:
-    """The logged writes of one S3 object, from which its right content is known.
+    """The recorded writes to one S3 object, which tell what a read of it should return.
 
-    The record starts anew after a write with an unknown value, such as a probe's.
+    The list starts anew after a write whose value is unknown, such as a probe's.
     """
 
     writes: list[Operation] = field(default_factory=list)
@@ -64,9 +64,9 @@ class _Object:
             self.known_from = min(self.known_from, operation.completed)
 
     def stores_before(self, read: Operation) -> set[str]:
-        """Return the stores to which an S3 object was written before a given read began.
+        """Return the stores that should have an S3 object, as it was written before a given read.
 
-        Return none if the object's right content was not known by then, so the read cannot be
+        Return none if the object's right content was not known by then, since the read cannot be
         judged.
         """
         if read.invoked < self.known_from:
@@ -96,7 +96,11 @@ class ObjectFindings:
 
     @property
     def answers(self) -> list[ClientAnswer]:
-        """The judged reply to each S3 request during the faults, and to each later read-back."""
+        """The replies to a trial's S3 requests, each marked as right, wrong or failed.
+
+        They cover the requests during the faults, and the reads that verified the objects
+        afterwards.
+        """
         answers = []
         for judged in self._judged:
             stage = judged.operation.stage
@@ -160,9 +164,9 @@ class ObjectFindings:
 
 
 def _with_objects(log: Iterable[Operation]) -> list[tuple[Operation, _Object]]:
-    """Pair each logged S3 request with the record of the writes to its object.
+    """Pair each S3 request of a trial with the writes to the same object, to judge its reply.
 
-    A write whose value is unknown, such as a probe's, discards that record.
+    After a write whose value is unknown, such as a probe's, the earlier writes are forgotten.
     """
     buckets: dict[tuple[Origin, str], dict[str, _Object]] = defaultdict(dict)
     pairs = []
@@ -186,9 +190,9 @@ def _with_objects(log: Iterable[Operation]) -> list[tuple[Operation, _Object]]:
 
 
 def _as_answer(operation: Operation, *, is_other_store: bool) -> Answer:
-    """Convert a logged S3 request into an `Answer`, without judging the data in it.
+    """Summarize the reply to an S3 request as an `Answer`, without verifying the data in it.
 
-    An unexplained error of the server counts as a detection of the fault.
+    An error reply with no other explanation counts as the server's detection of the fault.
     """
     http = operation.http
     reply = Reply(operation.is_ok, http.status, http.code, noticed_by=http.noticed_by)
@@ -218,7 +222,10 @@ def _worst_of(reads: Sequence[_Judged]) -> _Judged:
 
 
 def _without_overtaken(readings: Sequence[_Judged]) -> list[_Judged]:
-    """Drop each stale read of an S3 object if a later read in that trial phase got an answer."""
+    """Filter out the stale reads of S3 objects that were later repeated and answered.
+
+    The repeated read must be in the same phase of the trial, and over the same link.
+    """
     kept = []
     answered = set()
     for judged in reversed(readings):

@@ -40,7 +40,7 @@ class Outage(msgspec.Struct, frozen=True):
 
 
 def longest_outage_s(history: TrialHistory) -> float | None:
-    """Return the length of the longest outage of writes.
+    """Return the longest time in a trial, in seconds, during which a store accepted no write.
 
     Return None without a workload, or if a pause of the workload may hide a longer outage. With bit
     rot, the workload pauses until the node works again or straybit gives up on it.
@@ -68,7 +68,7 @@ def find_outages(history: TrialHistory) -> list[Outage]:
 
 
 def _find_lost(history: TrialHistory, store: StoreLog) -> set[str]:
-    """Return the keys of lost writes, which do not count as successes in timing an outage.
+    """Return the keys of a store's lost writes, so that they do not seem to end an outage.
 
     A write that only a follower lacks is not included.
     The node that took the last write is assumed not to be a follower.
@@ -131,8 +131,9 @@ def _find_gaps(
 def _find_own_time(
     history: TrialHistory, began: float, ended: float, resumers: set[str]
 ) -> list[tuple[float, float]]:
-    """Return the parts of a write outage during which straybit itself kept nodes down.
+    """Return the parts of a store's outage that straybit caused for its own purposes.
 
+    In those time spans, it kept nodes down to apply a slow fault, or to wait for evidence of one.
     Return none if another node took over, since the failover may have needed all that time.
     """
     spans, held = [], set[str]()

@@ -53,7 +53,7 @@ class DatasetHarm:
     """Whether the harm may be temporary, so that a later read could have another result."""
     wipe: Wipe | None = None
     place: Place | None = None
-    """The place that held the dataset, if that place does not survive."""
+    """Where the dataset was stored, if that storage is discarded with its container."""
     is_unexplained: bool = False
     """Whether the only evidence of harm is that nothing explains the loss.
 
@@ -69,9 +69,9 @@ class DatasetHarm:
 
 
 def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[DatasetHarm]:
-    """Yield the harm that a trial did to the user's data in one store, file or container.
+    """Yield the losses and changes in the user's data of one store, SQLite file or container.
 
-    For each dataset, that is its first proven harm, or else the first that is possible.
+    For each table or other dataset, yield its first proven harm, or else its first suspected harm.
     """
     for change in check.changes:
         rules = _Rules(change, check, history).in_order()
@@ -90,9 +90,9 @@ def judge_own_data(check: OwnDataCheck, history: TrialHistory) -> Iterator[Datas
 
 
 def was_restored(check: OwnDataCheck, history: TrialHistory) -> bool:
-    """Return whether a trial destroyed the user's data and then restored it from a backup.
+    """Return whether a trial erased some of the user's data and restored it from a backup.
 
-    Histories of version 0.9 record that only with the workloads.
+    In trials that straybit 0.9 recorded, only the description of the workload says so.
     """
     stores = history.workloads
     return check.is_restored or any(one.backup and one.name == check.store for one in stores)
@@ -231,17 +231,18 @@ class _Rules:
 
     @property
     def _why_no_fault(self) -> str:
-        """An innocent explanation for a change to the user's data, such as a client's request.
+        """A harmless reason why the user's data may have changed: that a client changed it.
 
         It is empty if a node of the store has restarted, since the fault is then the likely cause.
         """
         return "" if self.check.has_restarted else "a client may have done that"
 
     def _unrestored(self) -> DatasetHarm | None:
-        """Return the harm if a restored dataset lacks items, or has other values in them.
+        """Return the harm to a table or other dataset that a restored backup left incomplete.
 
-        Only items count that were the same before the backup and just before the data was
-        destroyed.
+        Items with wrong values count, too.
+        An item is compared only if it was the same before the backup and just before the data was
+        erased.
         """
         change = self.change
         if not change.has_loss:
@@ -277,8 +278,9 @@ class _Rules:
         return self._harm(Risk.WRONG_DATA, predicate, may_pass=False)
 
     def _discarded(self) -> DatasetHarm | None:
-        """Return the harm if rows were lost because their file did not outlive its container.
+        """Return the harm to a table whose database file was deleted along with its container.
 
+        Return None if no rows were lost.
         A new container may create the database again, which is harmless only with the same rows.
         """
         place = self.change.discarded_with
@@ -310,9 +312,11 @@ class _Rules:
 
     @property
     def _is_refilled(self) -> bool:
-        """Whether a wiped dataset is as large as before, as if a starting service refilled it.
+        """Whether a wiped table seems to have been refilled by a service at its start.
 
-        It is false for an emptied table that had only been seen to grow: users have refilled that.
+        The sign is that it is as large as before.
+        That does not count for an emptied table that had only been seen to grow, since users have
+        refilled that one.
         """
         change = self.change
         has_as_many = (change.size_after or 0) >= change.held

@@ -1,4 +1,4 @@
-"""What each node of a store has shown of the workload's writes.
+"""Which of the workload's writes each node of a store has returned when it was read.
 
 The workload writes each key once. So `Register` would allow only the value of that write, and a
 plain comparison replaces it.
@@ -33,7 +33,7 @@ Some younger writes are always on their way.
 
 
 class Reading(msgspec.Struct, frozen=True):
-    """The result of reading the workload's keys once through `node`.
+    """The result of reading the workload's written keys back once, through one node of a store.
 
     It lists the keys that were missing or changed.
     `error` says why the `unread` keys could not be read.
@@ -80,9 +80,9 @@ class StoreLog:
 
     @cached_property
     def due(self) -> dict[str, Operation]:
-        """The writes that the final read-back must check, by key.
+        """The workload's writes that must be verified after the recovery, by their keys.
 
-        In a storm, that leaves out those that ended too late for the current round.
+        In a storm, writes that ended too late for the current round are left out.
         """
         if (until := self.layout.owed_until) is None:
             return self.puts
@@ -100,7 +100,10 @@ class StoreLog:
 
     @cached_property
     def before_restore(self) -> dict[str, Operation]:
-        """The acknowledged writes from before a backup was restored; empty until it is restored."""
+        """The writes that a store acknowledged before it was restored from a backup, by key.
+
+        There are none until the restore has happened.
+        """
         if (backup := self.layout.backup) is None:
             return {}
         gone = {*self.layout.deleted, *backup.forgiven}
@@ -137,13 +140,13 @@ class StoreLog:
 
     @property
     def listings(self) -> list[Operation]:
-        """The reads of many keys that report how often each key occurred, to reveal duplicates."""
+        """The workload's bulk reads that count how often each key is stored, to find duplicates."""
         readings = (reads for by_number in self._reads.values() for reads in by_number.values())
         return [read for reads in readings for read in reads if read.repeats is not None]
 
     @cached_property
     def has_left_baseline(self) -> bool:
-        """Whether the workload has read the store since the trial's baseline phase ended.
+        """Whether the workload has read a store since the fault-free start of the trial ended.
 
         Until then, even a cache must return every write.
         """
@@ -158,15 +161,18 @@ class StoreLog:
         return keeps_s is not None and at >= self.puts[key].began + keeps_s
 
     def last_answers(self, node: str, keys: Collection[str]) -> dict[str, str | None]:
-        """Return a node's latest answer for each of the given keys that it was asked for."""
+        """Return the value that a node last returned for each of the given keys of the workload.
+
+        Keys that were never read through that node are left out.
+        """
         reads = (read for reads in self._reads[node].values() for read in reads) if keys else ()
         return {key: value for read in reads for key, value in _results_of(read) if key in keys}
 
     def count_vanishings(self, keys: Collection[str]) -> int:
-        """Return on how many separate occasions some of the given keys vanished from a node.
+        """Count how often the given keys of the workload disappeared from a node that had them.
 
-        A key vanishes if the node had returned it, and a later read lacks it.
-        The result is that of the node with the most such reads.
+        Keys that one pass of reads finds gone count as one disappearance.
+        With several nodes, return the highest count.
         """
         counts: Counter[str] = Counter()
         for node, by_number in self._reads.items():
@@ -181,7 +187,7 @@ class StoreLog:
 
     @cached_property
     def reads(self) -> list[Reading]:
-        """The result of each pass of reads through a node since the fault began.
+        """The result of each time that the workload's keys were read back since the fault began.
 
         Each result lists only a few examples of its missing and changed keys.
         """
@@ -206,7 +212,7 @@ class StoreLog:
         return audit
 
     def holdings(self, since: int, stage: TrialStage) -> dict[str, Reading]:
-        """Return, for each node, the result of its last read-back of the workload's writes.
+        """Return which of the workload's writes each node had when it was last read back.
 
         That covers the writes acknowledged before the event number `since`, and the reads after it.
         """
@@ -230,9 +236,10 @@ class _NodeView:
         self._wrong: dict[str, None] = {}
 
     def update(self, reads: Sequence[Operation]) -> None:
-        """Update which keys a node lacks or has wrong, from one pass of reads through it.
+        """Record which of the workload's keys a new batch of reads found missing or wrong.
 
-        If those reads reach several servers, the worst answer counts.
+        All reads went through one node.
+        If that node forwards them to several servers, the worst answer counts.
         """
         results = [pair for read in reads for pair in _results_of(read)]
         if self._lacking or self._wrong:
@@ -248,7 +255,7 @@ class _NodeView:
                 self._wrong[key] = None
 
     def summarize(self, reads: Sequence[Operation]) -> Reading:
-        """Summarize one pass of reads through a node, with examples of missing and wrong keys.
+        """Summarize a batch of reads through a node, with a few keys that were missing or wrong.
 
         Call `update` with the same reads first.
         """
@@ -266,9 +273,9 @@ class _NodeView:
 
 
 class _AuditedNode(_NodeView):
-    """Tracks a node's missing and wrong keys, and collects its last full read-back.
+    """Tracks which of the workload's keys a node lacks or has wrong, up to the final reads.
 
-    That read-back is in the given phase of the trial, and begins at the event number `since`.
+    The final reads are those in the given phase of the trial, from the event number `since` on.
     """
 
     def __init__(self, store: StoreLog, node: str, since: int, stage: TrialStage) -> None:
@@ -310,9 +317,9 @@ class _AuditedNode(_NodeView):
             self._missed_at.setdefault(key, reads[-1].ended)
 
     def holding(self, keys: Sequence[str]) -> Reading:
-        """Return which of the given keys a node lacked or had wrong in the final read-back.
+        """Return which of the given keys were missing or wrong when a node was last read back.
 
-        A key that an earlier read-back missed stays missing if its next read fails.
+        A key that was missing earlier stays missing if the next attempt to read it fails.
         """
         reads = self.audit_reads
         gone = self._missing | (self._missed_at.keys() & self._lacking.keys())
@@ -330,7 +337,7 @@ class _AuditedNode(_NodeView):
         )
 
     def _find_expired(self, gone: Collection[str]) -> set[str]:
-        """Return those of a node's missing keys that may simply have expired.
+        """Return the workload's keys that a node lacks only because their lifetime may be over.
 
         A key that was missing before its expiry time counts as lost, unless the node only lagged.
         """
@@ -351,7 +358,7 @@ def _results_of(read: Operation) -> Iterable[tuple[str, str | None]]:
 
 
 def _answered_among(keys: Collection[str], reads: Sequence[Operation]) -> Iterable[str]:
-    """Return those of `keys` that any of the given reads asked for and got an answer to."""
+    """Filter the workload's keys down to those for which one of the given reads succeeded."""
     answered: list[str] = []
     for request in (read.request for read in reads if read.is_ok):
         if not isinstance(request, List):
@@ -393,7 +400,7 @@ def find_owed(store: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, lis
 
 
 def count_copies(holdings: Mapping[str, Reading]) -> int:
-    """Return how many nodes hold the write that has the fewest intact replicas."""
+    """Return the smallest number of nodes that hold an intact copy of any one workload write."""
     lacking: Counter[str] = Counter()
     for reading in holdings.values():
         lacking.update({*reading.missing, *reading.changed, *reading.unread})

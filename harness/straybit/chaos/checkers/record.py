@@ -79,7 +79,10 @@ def make_record(findings: TrialFindings) -> records.Trial:
 
 
 def outcome_if_logged(findings: TrialFindings) -> Outcome:
-    """Return the outcome that a valid trial would have had if the system had logged the damage."""
+    """Return the outcome that a trial would have had if a check had reported the damage.
+
+    The trial is assumed to be valid.
+    """
     evidence = _evidence(findings, is_valid=True)
     return judge(msgspec.structs.replace(evidence, detected_by=("a check",)))
 
@@ -146,9 +149,9 @@ def _is_host_to_blame(findings: TrialFindings) -> bool:
 
 
 def _links_with_wrong_answers(findings: TrialFindings) -> list[str]:
-    """Return the links on which clients accepted wrong data without noticing.
+    """Return the links over which a client received wrong data and did not notice.
 
-    The reply to the flipped request itself does not count.
+    The reply to a request that was itself corrupted by a flip does not count.
     """
     flipped = {(receipt.proxy, receipt.identity) for receipt in findings.delivery.receipts}
     links = set()

@@ -53,7 +53,7 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def broken_since(self) -> float:
-        """The start time from which the lower bound on the recovery time is measured."""
+        """The time from which the system counts as broken, for the shortest possible recovery."""
         return (self.since or 0.0) if self.at_least_since is None else self.at_least_since
 
     def meets(self, limit_s: float) -> bool:
@@ -84,10 +84,10 @@ def _raise_lower_bound(
 
 
 def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
-    """Return the bounds on the time of each recovery in a trial.
+    """Return the shortest and longest possible duration of each recovery in a trial.
 
-    There is one for each disruptive fault that ended before the trial's `with` block did, and a
-    last one for the end of that block.
+    Each disruptive fault that ended inside the trial's `with` block has a recovery.
+    The last recovery follows the end of that block.
     """
     last = _last_recovery(history)
     if history.is_repair or last.since is None or last.at_most_s is None:
@@ -172,7 +172,7 @@ def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -
 
 
 def _interludes_since(history: TrialHistory, since: float) -> list[list[ProbeRound]]:
-    """Return the probes that ran between a trial's faults, in one group for each such pause."""
+    """Return the rounds of probes that ran in the pauses between a trial's faults, by pause."""
     ends = sorted(
         one.ended for one in history.periods if one.is_disruptive and one.ended is not None
     )
@@ -201,9 +201,9 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
 def without_data(
     bounds: RecoveryBounds, history: TrialHistory, times: Sequence[float]
 ) -> RecoveryBounds:
-    """Return the bounds on a recovery time, corrected for reads that found data missing.
+    """Raise the lower bound on a recovery's duration to cover the reads that found data missing.
 
-    The recovery cannot have ended before the last of those `times`.
+    The recovery cannot have ended before the last of those reads, whose `times` are given.
     """
     if history.recovery is None or not times:
         return bounds
@@ -212,9 +212,10 @@ def without_data(
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:
-    """Return the two probe results between which the system recovered.
+    """Return the last failed probe of a recovery, and the round of probes that followed it.
 
-    Those are the last failed probe, and the next pass through the probes. Either may be None.
+    The system recovered between the two.
+    Either may be None.
     """
     following = None
     for probes in reversed(rounds):

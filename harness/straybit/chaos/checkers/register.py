@@ -34,7 +34,11 @@ class ReadVerdict(StrEnum):
 
 
 class Version(msgspec.Struct, frozen=True):
-    """One write to a key that was not refused, with its start and end. A delete's value is None."""
+    """A value that a key may have had, with the start and end of the write that stored it.
+
+    The value is None for a delete.
+    Writes that the store refused are not represented.
+    """
 
     value: Hashable
     began: float
@@ -79,8 +83,9 @@ class Register:
         return cls(versions)
 
     def judge(self, value: Hashable, *, began: float, ended: float = math.inf) -> ReadVerdict:
-        """Return whether a value that was read from the key is right, wrong or lost.
+        """Judge a value that a read of one key returned as right, wrong or lost.
 
+        `began` and `ended` are the times of the read.
         With `began=0`, an outdated value counts as right, too.
         """
         # The write that began last has replaced all writes that had ended by then.

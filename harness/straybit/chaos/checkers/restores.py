@@ -82,13 +82,20 @@ class Restore:
 
     @property
     def age_s(self) -> float:
-        """How many seconds a backup's data lags behind the backup's start; 0 if it does not."""
+        """How many seconds older a backup's data is than the moment the backup began, or 0.
+
+        That is the age of the oldest write that was acknowledged by then, and is missing after the
+        restore.
+        """
         owed = (write for write in self.missing if write.completed < self.backup.first_event)
         return max((self.backup.began - write.ended for write in owed), default=0.0)
 
     @cached_property
     def shards(self) -> Sequence[Sequence[Operation]]:
-        """The writes before a restore, grouped by shard; empty if their shards are not known."""
+        """The workload's writes from before a backup was restored, grouped by the store's shards.
+
+        There are no groups if the shard of each write is not known.
+        """
         layout = self.log.layout
         if layout.is_application:  # its workers may finish them in any order
             return []

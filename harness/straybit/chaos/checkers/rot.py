@@ -24,7 +24,7 @@ CLIENT_CHECKSUM = "client:checksum"
 
 
 class RotFindings:
-    """The checker's results on one file with bit rot: its harm, detection and repair."""
+    """Finds out whether bit rot in one file did harm, and whether it was detected and repaired."""
 
     def __init__(self, rot: RotHistory, history: TrialHistory) -> None:
         self.rot = rot
@@ -36,9 +36,9 @@ class RotFindings:
 
     @cached_property
     def wrong(self) -> list[str]:
-        """A line for each wrong answer that the system gave after bit rot.
+        """Failure messages about each wrong or missing value that was read after bit rot.
 
-        Missing data counts only once the node has had the recovery budget to catch up.
+        A missing value counts only if the node still lacks it after the recovery budget.
         """
         lines: list[str] = []
         for probes in self.rot.rounds:
@@ -53,7 +53,7 @@ class RotFindings:
         return lines
 
     def _is_overdue(self, probes: RotRound) -> bool:
-        """Return whether probes began after a node's time to catch up from bit rot was over."""
+        """Return whether a round of probes began after the recovery budget for bit rot ran out."""
         if probes.unhealthy or self.rot.is_control:
             return False
         load = load_for_waits(self._history)
@@ -77,7 +77,7 @@ class RotFindings:
 
     @property
     def harm(self) -> list[str]:
-        """A line for each piece of wrong data that bit rot has caused, worst first."""
+        """Failure messages about the wrong data that bit rot has caused, worst first."""
         return [*self.reached.values(), *self.wrong]
 
     @property
@@ -90,9 +90,10 @@ class RotFindings:
 
     @cached_property
     def detections(self) -> tuple[Detection, ...]:
-        """The detections of a file's bit rot: the first report of each check on each node.
+        """The evidence that bit rot in a file was detected: each check's first error per node.
 
-        Without any report, a repair of the file that a read has caused counts as the detection.
+        If no check reported one, but a read made the node repair the file, that repair counts as
+        the detection.
         """
         first: dict[tuple[str, str], Detection] = {}
         for detection in (*self._logged(), *self._rejected()):
@@ -104,10 +105,10 @@ class RotFindings:
         return ()
 
     def _served_before_reading(self, probes: RotRound) -> bool:
-        """Return whether probes found a node with bit rot up before it had read the damaged file.
+        """Return whether probes show that a node started up without reading its damaged file.
 
-        If so, a later repair was caused by a read. Otherwise, the node may just load and replace
-        the file at every start, without verifying it.
+        If so, a later repair of the bit rot was caused by a client's read.
+        Otherwise, the node may just load and replace the file at every start, without verifying it.
         """
         is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
         return is_up and not probes.file.file_was_read and not probes.file.is_repaired
@@ -135,7 +136,7 @@ class RotFindings:
 
     @property
     def readable_since(self) -> float:
-        """When the node with bit rot worked again, so that reads could reach its damaged data."""
+        """The time at which a node worked again after bit rot, so that its data could be read."""
         healthy = [probes for probes in self.rot.rounds if not probes.unhealthy]
         working = [probes for probes in healthy if not probes.problems]
         return [*working, *healthy, self.latest][0].ended
@@ -240,7 +241,7 @@ class RotFindings:
 def with_restarts(
     bounds: RecoveryBounds, rots: Sequence[RotFindings], history: TrialHistory
 ) -> RecoveryBounds:
-    """Extend the bounds on a recovery time by how long nodes with bit rot took to work again."""
+    """Return the bounds on a recovery's duration, including nodes' restarts after bit rot."""
     for findings in rots:
         if problems := findings.latest.problems:
             lines = (findings.refusal or problems[0], *bounds.problems)

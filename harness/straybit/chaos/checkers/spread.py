@@ -15,10 +15,11 @@ from straybit.target import Step
 
 
 class Spread:
-    """Tracks how wrong values spread between services, from repeated readings of their state.
+    """Tracks how wrong values spread between services, from repeated snapshots of their data.
 
     `receivers` are the services that receive the flipped messages.
-    `server` returns the server of a service. A value that moves within one server has not spread.
+    `server` maps a service to the server that it belongs to.
+    A value that moves between services of one server has not spread.
     """
 
     def __init__(self, receivers: Iterable[str], server: Callable[[str], str] = str) -> None:
@@ -45,7 +46,7 @@ class Spread:
             self._damage_counts.append(len(damages))
 
     def is_receiver(self, service: str) -> bool:
-        """Return whether a flipped message went to this service, or to one on the same machine."""
+        """Return whether a flipped message went to a given service, or another on its server."""
         return self._server(service) in self._receivers
 
     @property
@@ -61,9 +62,10 @@ class Spread:
 
     @property
     def half_life(self) -> int | None:
-        """How many message exchanges the services needed to correct half of their wrong values.
+        """How many rounds of messages between services it took to correct half the wrong values.
 
-        The count starts when the most values were wrong. It is None if half never went away.
+        The count starts when the most values were wrong.
+        It is None if half were never corrected.
         """
         peak = max(self._damage_counts, default=0)
         if not peak:
@@ -82,7 +84,7 @@ class Spread:
         return str(min(passed_on or self.all_damage))
 
     def _trace(self, damages: Sequence[Damage], participants: tuple[str, ...], at: float) -> None:
-        """Record when each new wrong value appeared in a server, and over how many hops it came.
+        """Record when each wrong value first reached a server, and how many hops it travelled.
 
         `participants` are the services that have just exchanged messages.
         A wrong value that changes into another wrong value is not new.

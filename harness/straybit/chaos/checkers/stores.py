@@ -22,9 +22,10 @@ def service_of_node(node: str) -> str:
 
 
 def stores_by_service(history: TrialHistory) -> dict[str, str]:
-    """Return the name of the store that each service belongs to; empty with only one store.
+    """Map each service to the name of its store, so that reports can tell stores apart.
 
-    Two kinds of client on the same nodes count as one store.
+    The result is empty if the trial has only one store.
+    Nodes that are reached by two kinds of client count as one store.
     """
     stores: dict[str, str] = {}
     for layout in history.workloads:
@@ -49,7 +50,10 @@ def about_store(history: TrialHistory, store: str, line: str) -> str:
 
 
 def in_store(history: TrialHistory, store: str, problem: Problem) -> Problem:
-    """Return a probe's problem with its store set, and named in the text if there are several."""
+    """Return a copy of a probe's problem that says in which store it occurred.
+
+    The problem's text names the store only if the trial has several.
+    """
     sentence = about_store(history, store, problem.sentence)
     return msgspec.structs.replace(problem, store=store, sentence=sentence)
 

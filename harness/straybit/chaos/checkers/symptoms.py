@@ -40,10 +40,10 @@ def symptoms_of(history: TrialHistory, outage: FaultPeriod) -> list[ProbeResult]
 
 
 def has_shared_symptom(history: TrialHistory, outage: FaultPeriod) -> bool:
-    """Return whether the test's own probe failed while several faults kept nodes down at once.
+    """Return whether a test's custom probe noticed an outage while other nodes were down, too.
 
-    Such a failure counts as noticing the given fault, unless the probe blamed only other nodes, or
-    passed again during that fault.
+    Its failure counts for the given outage, unless the probe blamed only other nodes, or passed
+    again during that outage.
     """
     others = {service for period in history.periods for service in period.services}
     is_shared = False
@@ -64,9 +64,9 @@ def active_unnoticed(history: TrialHistory, periods: Iterable[FaultPeriod]) -> l
 
 
 def timed_outages(history: TrialHistory) -> list[FaultPeriod]:
-    """Return the faults that took nodes down and that a probe is required to notice.
+    """Return the node outages that some probe must notice for their recovery to be timed.
 
-    Those are the trial's own, and any other of the test's faults during which probes ran.
+    Those are the trial's own outages, and any others of the test during which probes ran.
     """
     ended = [period for period in history.side_faults if period.ended is not None]
     watched = [period for period in ended if _looks_at(history, period) and not history.is_repair]
@@ -98,7 +98,7 @@ def has_unattributed_problem(history: TrialHistory) -> bool:
 
 
 def has_only_workload_noticed(history: TrialHistory) -> bool:
-    """Return whether some fault was noticed only by the workload's requests to a store.
+    """Return whether some fault made the workload's requests to a store fail, but no other probe.
 
     Requests through an application do not count, since the regular probes write through it, too.
     """
@@ -153,9 +153,10 @@ def _other_causes(history: TrialHistory, outage: FaultPeriod, at: float) -> list
 
 
 def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) -> bool:
-    """Return whether a node's outage coincides only with other outages at a given time.
+    """Return whether the only other faults that could fail a probe are outages of nodes, too.
 
-    It is false if another cause, such as a fault on a link, could also have failed a probe.
+    The question is asked for the time `at` during the given outage.
+    A fault on a link, for example, makes the answer False.
     """
     for other in _other_causes(history, outage, at):
         ended = math.inf if other.ended is None else other.ended

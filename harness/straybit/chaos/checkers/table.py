@@ -1,4 +1,4 @@
-"""The checkers of a valid trial by name, worst news first.
+"""The named rules (checkers) that explain a valid trial's outcome, from the worst harm down.
 
 Each yields a line for everything that it has found. The first line of all explains the outcome,
 and the record names its checker in `decided_by`. For an INVALID trial, that is `validity`.
@@ -57,7 +57,7 @@ def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
 
 
 def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line if a trial's recovery took longer than its budget.
+    """Yield a failure message if a trial's recovery took longer than its budget.
 
     If a check detected the fault, a delay that a busy machine may explain is not reported.
     """
@@ -116,13 +116,13 @@ CHECKERS: Mapping[str, Checker] = {
 
 
 def describe_harm(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each piece of wrong data, crash and hang, worst first."""
+    """Yield a failure message for each wrong value, crash and hang in a trial, worst first."""
     for checker in HARM_CHECKERS.values():
         yield from checker(findings)
 
 
 def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
-    """Return the name of the checker that decides the outcome, and its reason."""
+    """Return the name of the rule that decided a trial's outcome, and an explanation for users."""
     name, reason = next(
         (name, line) for name, check in CHECKERS.items() for line in check(findings)
     )

@@ -57,10 +57,11 @@ def judge_recovery(
     final: RecoveryBounds | None = None,
     steady_s: float = 0.0,
 ) -> RecoveryVerdict:
-    """Judge whether a trial's recoveries met a time limit, by default the trial's budget.
+    """Judge whether the system recovered from each fault of a trial within a time limit.
 
-    Any recovery that is known to be late misses the limit. To meet it, all must be known to be
-    in time, or only `final` if that is given.
+    The default limit is the trial's budget.
+    One recovery that is known to be late misses it.
+    To meet it, all recoveries must be known to be in time, or only `final` if that is given.
     `steady_s` is how long the system had to keep working; it only appears in the message.
     """
     if limit_s is None:

@@ -36,7 +36,7 @@ class UpdateLoss:
     """The entry of `exempt` that accepts the loss of a whole database."""
     excuse: str = ""
     place: Place | None = None
-    """The place that holds or held the dataset, if that place does not survive."""
+    """Where the dataset is or was stored, if that storage is discarded with its container."""
 
 
 def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
@@ -48,7 +48,10 @@ def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
 
 
 def list_accepted(check: OwnDataCheck) -> list[ColumnLoss]:
-    """Return the columns that lost values in an application's update, if the user accepts that."""
+    """Return the columns in which a new version of the application lost values, if accepted.
+
+    The user accepts such a loss by naming it in the description.
+    """
     if (update := check.update) is None:
         return []
     losses = (loss for database in update.databases for loss in database.losses)
@@ -103,8 +106,9 @@ class _Rules:
         return [loss]
 
     def judge_columns(self) -> Iterator[UpdateLoss]:
-        """Yield, for each table, the values that its columns lost in an application's update.
+        """Yield each table in whose columns a new version of the application has lost values.
 
+        Losses that the user accepts are left out.
         Proven losses come first, then those that the update may have intended.
         """
         groups = defaultdict(list)

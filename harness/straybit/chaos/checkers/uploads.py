@@ -1,4 +1,4 @@
-"""The uploads that a faulty balancer changed, and whose fate nobody knows."""
+"""Find the S3 uploads that a faulty balancer corrupted, and that may have been stored unnoticed."""
 
 from __future__ import annotations
 

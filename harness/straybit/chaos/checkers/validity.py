@@ -48,7 +48,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
 
 
 def doubt_about_disks(findings: TrialFindings) -> str:
-    """Return why a fault of a disk that did no harm proves nothing, or an empty string."""
+    """Return why a trial with a disk fault has no verdict although it saw no harm, or ""."""
     has_ended = findings.history.ended is not None
     if findings.is_harm_proven or (has_ended and findings.stays_broken):
         return ""
@@ -133,7 +133,7 @@ def _delivery_problems(findings: TrialFindings) -> Iterator[str]:
 
 
 def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line if an earlier trial left damage that could hide the same damage in this one."""
+    """Yield reasons for no verdict if damage from an earlier trial could mask this trial's."""
     history = findings.history
     if history.ended is None or findings.is_harm_proven or findings.stays_broken:
         return
@@ -146,7 +146,7 @@ def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
 
 
 def describe_inherited(answer: Answer) -> str:
-    """Describe damaged data in a client's reply, noting that an earlier trial saw it, too."""
+    """Describe a request that returned damaged data both in this trial and in an earlier one."""
     return f"{answer.request} {describe_damage(answer)}, as it did after an earlier trial"
 
 
@@ -185,7 +185,7 @@ def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collecti
 
 
 def choose_retry(findings: TrialFindings) -> Retry:
-    """Return whether to repeat a trial that has no verdict, and whether to run it more slowly."""
+    """Decide whether a trial without a verdict is tried again: never, as it was, or more slowly."""
     history = findings.history
     if findings.crashed or history.limits_reached or history.why_not_outrun:
         return Retry.NEVER

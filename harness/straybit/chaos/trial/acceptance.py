@@ -30,9 +30,9 @@ _EVIDENCE: WeakKeyDictionary[TrialFailed, _Evidence] = WeakKeyDictionary()
 def blame_harm(
     failure: TrialFailed, history: TrialHistory, *, limit_s: float | None = None
 ) -> TrialFailed:
-    """Link a test failure to the trial whose harm caused it, and return the failure.
+    """Mark a test failure as caused by harm in a trial, such as lost data, and return it.
 
-    A test can accept only such failures as risks, and no others, such as a broken promise.
+    Only marked failures can be accepted with `accept_risk`; a broken promise, for example, cannot.
     `limit_s` is the time limit for the recovery.
     """
     _EVIDENCE[failure] = _Evidence(history, limit_s)
@@ -51,7 +51,7 @@ def risks_behind(failure: TrialFailed) -> list[Risk]:
 
 
 def history_behind(failure: TrialFailed) -> TrialHistory:
-    """Return the history of the trial whose harm caused a failure."""
+    """Return the recorded history of the trial whose harm made a test fail."""
     return _EVIDENCE[failure].history
 
 

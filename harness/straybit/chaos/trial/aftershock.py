@@ -12,7 +12,7 @@ from straybit.waiting import waiting_for
 
 
 def run_aftershock(observer: Observer) -> None:
-    """End a trial with an ordinary event, such as a restart, that reveals hidden damage.
+    """Cause a routine event, such as a restart, at a trial's end, to reveal hidden damage.
 
     Skip the event if the faults had a visible effect, and the system has recovered from it.
     """

@@ -34,9 +34,9 @@ def await_owed(
     name: str = AUDIT_PROBE,
     every_s: float = AUDIT_INTERVAL_S,
 ) -> list[ProbeRound]:
-    """Repeat a check of the system until nothing is left to wait for, or the time is up.
+    """Poll the system after a fault until it has caught up, or the deadlines have passed.
 
-    Return the result of each call of `read` as a round of probes.
+    Each poll is a call of `read`, whose result is returned as a round of probes.
     `read` is told whether the call began after all `deadlines`, and must then end the wait.
     """
     clock = observer.subject.clock
@@ -55,10 +55,10 @@ def await_owed(
 def audit_data(observer: Observer, *, since: float, budget_s: float, probing: Deadline) -> None:
     """Read back all data after a trial's faults, to find lost or changed writes.
 
-    First probe the kinds of operation that the workloads have not shown to work again.
-    The nodes have until the deadline `probing` to accept every kind.
-    They have `budget_s` from the time `since` to catch up with the data.
-    A wait for them is part of the recovery.
+    First try each kind of request, such as a delete, that has not succeeded since the faults.
+    The nodes must accept every kind by the deadline `probing`.
+    They must have all data within `budget_s` of the time `since`.
+    Any wait for them counts as recovery time.
     """
     if observer.workloads is None and not (observer.data_watches or observer.update_watch):
         return
@@ -109,9 +109,10 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 
 
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
-    """Wait until a store works through its other nodes, after bit rot has taken one down.
+    """Wait until a store's remaining nodes serve requests, after bit rot has taken one down.
 
-    The probes do not wait for that, because a node that refuses a damaged file never recovers.
+    The probes of the recovery do not wait for that, because a node that refuses a damaged file
+    never recovers.
     """
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
     checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]
@@ -134,9 +135,9 @@ def _await_duties(
 
 
 def _read_owed(pending: list[Workload], audit: Audit, is_late: bool) -> Owed:
-    """Read back the writes of the `pending` workloads once; return what the nodes still lack.
+    """Read the workloads' writes back once, and return which nodes have yet to catch up.
 
-    Remove the workloads that need no further reads from that list.
+    Each workload that needs no further reads is removed from the list `pending`.
     """
     results = on_each_store(lambda workload: workload.read_owed(audit, is_late=is_late), pending)
     is_pending = [owed.is_pending for owed in results]
@@ -177,7 +178,7 @@ def _keep_catching_up(observer: Observer, rounds: Sequence[ProbeRound]) -> None:
     """Count the time that replicas took to catch up after a fault as part of the recovery.
 
     To do so, add the `rounds` that read the data back to the recovery's probes.
-    If data is still overdue, add nothing: its checker tells why.
+    If data is still missing, add nothing, since that is reported as a failure of its own.
     """
     probes = observer.history.probes
     if observer.stage is TrialStage.RECOVERY and not (probes[-1].problems or rounds[-1].problems):

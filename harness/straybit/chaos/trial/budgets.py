@@ -45,7 +45,7 @@ def budgets_with(changes: Iterable[str] | Mapping[str, float] = ()) -> dict[str,
 
 
 def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
-    """Expand each duration without a name to one setting for each time budget.
+    """Expand a time budget that names no phase into the same budget for every phase.
 
     For example, `10ms` becomes `detected=10ms`, `recovered=10ms` and `staged=10ms`.
     """
@@ -74,9 +74,9 @@ def format_budgets(budgets: Mapping[str, float]) -> list[str]:
 
 
 def replay_options(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
-    """Return the command-line options for the backend, seed and budgets of a trial to replay.
+    """Return the command-line options that replay a trial with the same seed and budgets.
 
-    A user's target has no `backend`.
+    They include `backend`, which is empty for a user's own system.
     """
     options = ["--backend", backend] if backend else []
     options += ["--seed", str(seed)]

@@ -12,9 +12,9 @@ from straybit.waiting import waiting_for
 
 
 def await_catch_up(observer: Observer, fault: Fault) -> bool:
-    """Wait until a node works and has all data again, after a fault that has just ended.
+    """After a fault ends, wait until its node works and has all data; return whether it did.
 
-    If it does not, record why in the trial's history, and return False.
+    If it did not, record why in the trial's history.
     """
     history = observer.history
     if fault.takes_turns and (absent := observer.cut_off()):

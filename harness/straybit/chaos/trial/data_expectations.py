@@ -31,7 +31,7 @@ def require_workload(history: TrialHistory, method: str) -> None:
 
 
 def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[[], None]) -> None:
-    """Wait until writes succeed steadily during a fault, or the time limit has passed.
+    """Wait until the stores accept writes steadily during a fault, or the time limit passes.
 
     Call `meanwhile` while waiting.
     """

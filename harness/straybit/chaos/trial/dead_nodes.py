@@ -37,9 +37,11 @@ class DeadNodeWatch:
         return bool(dead) and self._have_others_settled(dead)
 
     def _find_dead(self) -> tuple[str, ...]:
-        """Return the nodes that are down for good, except callers that only lack another service.
+        """Return the nodes that have exited and will not come back, so that recovery is hopeless.
 
-        A test's own repair may still start a node that had exited before the repair ended.
+        Callers that only lack another service are left out.
+        So is a node that exited before a test's own repair ended, since that repair may have
+        started it.
         """
         history = self._history
         since = history.recovery.ended if history.is_repair and history.recovery else -math.inf
@@ -49,9 +51,9 @@ class DeadNodeWatch:
         return tuple(node for node in dead if short_name(node) not in excused)
 
     def _find_rejecting(self) -> list[str]:
-        """Return the unreplicated servers that reject their own data files at each start.
+        """Return the stores without replicas that find their data files damaged at each start.
 
-        A node of a cluster may yet replace its files with a copy from the others.
+        A node with replicas is left out, since it may yet get a good copy of its files from them.
         """
         observer, history = self._observer, self._history
         if observer.workloads is None or history.is_repair:

@@ -1,4 +1,4 @@
-"""The end of a wait, which a busy machine postpones by the time that the system has lost."""
+"""Deadlines that are extended by the time that is lost to load on the test machine."""
 
 from __future__ import annotations
 
@@ -77,9 +77,10 @@ class Deadline:
 
 
 def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
-    """Return the machine's load as a monitor has measured it, combined with any earlier load.
+    """Return the test machine's load from a load monitor, merged with an earlier measurement.
 
-    The protocol `Watch` has no `losses`, so a user's own monitor tells only the worst load.
+    Only straybit's own monitor knows when time was lost.
+    A user's monitor tells only the worst load, since the protocol `Watch` has no `losses`.
     """
     earlier = earlier or MachineLoad()
     losses = watch.losses if isinstance(watch, HostWatch) else None

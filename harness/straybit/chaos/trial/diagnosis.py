@@ -1,4 +1,4 @@
-"""Ask the examiners of a trial's faults for causes, and write these into its history."""
+"""Find out why a trial's faults did harm, and write the causes into its history."""
 
 from __future__ import annotations
 
@@ -14,15 +14,18 @@ from straybit_faults.client import ProxyError
 
 
 def examine(period: FaultPeriod, examiners: Sequence[Examiner]) -> None:
-    """Look for the causes of a fault's harm without changing the system, and record them."""
+    """Look for flaws in the system's set-up that explain a fault's harm, and record them.
+
+    This does not change the system.
+    """
     period.diagnosis = _first(examiner.diagnose() for examiner in examiners)
     period.obstacle = _first(examiner.find_obstacle() for examiner in examiners)
 
 
 def run_experiments(history: TrialHistory, examiners: Sequence[Examiner]) -> None:
-    """Experiment to find why the system did not recover from a trial's last fault.
+    """Try changes to a system that did not recover from a fault, to find out what stopped it.
 
-    Record the first cause that one of the `examiners` finds in the history.
+    The first cause that one of the `examiners` finds is recorded in the trial's history.
     """
     with suppress(BackendError, ProxyError, InvalidTrial):  # advice changes no verdict
         if obstacle := _first(examiner.experiment(history) for examiner in examiners):

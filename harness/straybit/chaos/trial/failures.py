@@ -35,7 +35,8 @@ def with_context(history: TrialHistory, message: str) -> str:
 def fail(history: TrialHistory, message: str, *, unless: str = "") -> NoReturn:
     """Fail a trial by raising TrialFailed with the given message.
 
-    Raise InvalidTrial instead if `unless` describes load on the machine that explains it.
+    If `unless` is not empty, raise InvalidTrial instead.
+    It describes load on the test machine that explains the failure.
     """
     if unless:
         void(history, f"{unless}; {message}", Retry.SLOWER)

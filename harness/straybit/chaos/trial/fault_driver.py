@@ -55,9 +55,10 @@ class FaultDriver:
                 self._observer.apply(*group)
 
     def _end_early(self, faults: Sequence[Fault]) -> None:
-        """Remove some faults while their trial goes on.
+        """Remove some of a trial's faults before the trial ends.
 
-        First wait for their receipts and symptoms, since this is the last chance to see them.
+        First wait for proof that they took effect, and for a probe to notice them.
+        This is the last chance to see either.
         """
         self._log.mark_due(faults)
         if any(fault.links for fault in faults):
@@ -107,7 +108,7 @@ class FaultDriver:
                 self._schedule.skip_wait()
 
     def bring_forward(self, kind: type, node: str, *, wait: bool) -> None:
-        """Add or remove a node of the cluster now, instead of at the end of its trial."""
+        """Carry out a trial's `Join` or `Retire` of a node now, instead of at the trial's end."""
         for fault in self._pending():
             if (fault.kind, fault.services) == (kind.__name__, (node,)):
                 self._change_members(fault, wait=wait)
@@ -118,7 +119,7 @@ class FaultDriver:
         )
 
     def _pending(self) -> list[Fault]:
-        """Return the faults, such as restarts, that are still due at the end of a trial's block."""
+        """Return the faults, such as restarts, that will be applied when the `with` block ends."""
         if self.history.halt or self.history.reverted is not None:
             return []
         last = (fault for fault in self._steps.untimed if fault.comes_last)
@@ -152,9 +153,9 @@ class FaultDriver:
             self._log.revert_each(faults)
 
     def look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Run the probes once if a fault has made a service unavailable, and no probe saw that.
+        """Probe the system once if a fault has taken a service down, and no probe has noticed.
 
-        Skip that while a flip waits for a message, since a probe could trigger it.
+        Skip that while a flip is waiting for a message to corrupt, since it could hit the probe's.
         """
         self._end_superseded()
         self._observer.fetch_side_faults()
@@ -165,16 +166,17 @@ class FaultDriver:
             Prober(self._observer).look_for_symptom()
 
     def _end_superseded(self) -> None:
-        """Mark a fault as ended if the service that it took down has been replaced since.
+        """Mark an outage as over if the test has since replaced the service that it took down.
 
-        It is too late to look for the symptoms of such a fault.
+        It is too late for a probe to notice such an outage.
         """
         self._keep_first_symptoms(self._log.end_superseded())
 
     def _keep_first_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Add to the trial's history any probe that failed just as one of these faults began.
+        """Record in the trial's history any health probe that failed right as a fault began.
 
-        That saves a round of probes, which may wait for an election.
+        That shows that the fault was noticed.
+        It saves a round of probes, which could have to wait for a leader election.
         """
         for fault in () if self._system.has_tests_own_probe else faults:
             if fault.first_symptom:
@@ -239,10 +241,10 @@ class FaultDriver:
                 Prober(self._observer).check_interlude()
 
     def pass_time(self) -> Iterator[None]:
-        """Let the system under test run for one polling interval, and check its state.
+        """Let the system run for one polling interval, and look for wrong values in its data.
 
         Yield before and after each step of the system's `go_on`.
-        That takes no time if the system only acts on request, so this pauses for the rest.
+        If those steps take less than the interval, pause for the rest.
         """
         due = self._clock.now() + LOOK_INTERVAL_S
         yield
@@ -252,9 +254,9 @@ class FaultDriver:
         self._clock.pause(max(0.0, due - self._clock.now()))
 
     def go_on(self) -> None:
-        """Give damage time to spread in the system under test, and check for wrong data.
+        """Let the system run on so that damage can spread, and look for wrong data meanwhile.
 
-        The state is compared with that before the faults after each step of the system's `go_on`.
+        After each step of the system's `go_on`, its data is compared with that before the faults.
         """
         for step in self._system.go_on():
             self._observer.read_state(step)
@@ -262,7 +264,8 @@ class FaultDriver:
     def await_effect(self) -> None:
         """Make sure that a trial's faults have taken effect, before they are removed.
 
-        Apply those that wait for the end of the trial's `with` block, such as restarts.
+        First apply the faults that are due at the end of the trial's `with` block, such as
+        restarts.
         Then wait until a probe has noticed each outage.
         """
         self._end_superseded()

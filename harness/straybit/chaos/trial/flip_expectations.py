@@ -20,7 +20,7 @@ from straybit.journal import records
 
 
 def slowest_of(delays: Sequence[float | None]) -> float | None:
-    """Return the longest of some delays, or None if one is None because its event never came."""
+    """Return the longest of the times until some awaited events, or None if one never came."""
     return None if None in delays else max(delay or 0.0 for delay in delays)
 
 
@@ -78,9 +78,9 @@ def _fail_undetected(
 
 
 def describe_early_harm(findings: TrialFindings) -> str:
-    """Return a line about any wrong data or crash that a trial has seen so far, or "".
+    """Describe the worst wrong data or crash that a trial has seen so far, or return "".
 
-    The failure message for undetected damage begins with this line.
+    This becomes the first line of the failure message when no check has detected a flip.
     """
     if findings.has_wrong_data or findings.crashed:
         return f"{next(describe_harm(findings))}\n"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 
 def require_forwarded(wrapper: object, interface: type) -> None:
-    """Raise TypeError if a wrapper inherits a public member of an interface without forwarding it.
+    """Raise TypeError unless a wrapper class overrides every public member of an interface.
 
-    The interface's default would replace the wrapped object's own answer, and nobody would notice.
+    An inherited default would silently hide the wrapped object's own implementation.
     """
     own_classes = [cls for cls in type(wrapper).__mro__ if cls not in interface.__mro__]
     public = {name for name in dir(interface) if not name.startswith("_")}

@@ -59,9 +59,10 @@ def outrun_logs(observer: Observer, *, within_s: float, max_megabytes: float) ->
 
 
 def _plan(workloads: WorkloadSet, cut_off: set[str], *, max_bytes: float) -> Iterator[Outrun]:
-    """Plan the writes that make stopped or cut-off replicas miss a store's replication log.
+    """Plan enough writes that stopped or cut-off replicas will need a full resync.
 
-    Yield an `Outrun` for each store or shard that has a node away. Raises UnsupportedError.
+    Yield an `Outrun` for each store or shard that has such a replica.
+    Raises UnsupportedError.
     """
     for workload in workloads:
         store = workload.store

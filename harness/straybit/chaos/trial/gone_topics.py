@@ -17,10 +17,10 @@ from straybit.chaos.workload.capabilities import SpotChecker
 def is_only_topic_missing(
     observer: Observer, choose_probes: Callable[[], Iterable[HealthProbe]], *, since: float
 ) -> bool:
-    """Return whether the only problem left after a fault is that a broker has lost a topic.
+    """Return whether a recovery fails only because a broker has lost straybit's test topic.
 
-    That is the topic of straybit's workload. Record such brokers in the history.
-    The other stores must show their writes from before `since`.
+    If so, record those brokers in the trial's history.
+    All other stores must have their writes from before `since`.
     """
     history = observer.history
     workloads = SpotChecker.among(observer.workloads or ())

@@ -80,10 +80,11 @@ class _Plain(InstrumentedSystem):
 
 
 class Guard(InstrumentedSystem):
-    """A wrapper that adds timeouts and checks of return values to a user's system for one trial.
+    """A wrapper that puts time limits on calls to a user's `System`, and validates the results.
 
-    Trials cannot share a system, because `notices` returns each notice only once.
-    The wrapper must forward every member of the interface. Inheriting one raises TypeError.
+    It serves one trial at a time, because the system's `notices` returns each error report only
+    once.
+    It must override every member of the interface, or else it raises TypeError.
     """
 
     def __init__(self, system: System) -> None:
@@ -131,17 +132,17 @@ class Guard(InstrumentedSystem):
 
     @override
     def apart(self) -> Self:
-        """Return this wrapper of a user's system itself, as the system for a new trial.
+        """Return this same wrapper when a new trial asks for its own view of a user's system.
 
-        It needs no separate variant for each trial, since it runs only one at a time.
+        Separate views are not needed, since such a system runs only one trial at a time.
         """
         return self
 
     @override
     def with_checksum(self, checksum: str) -> System:
-        """Return this wrapper of a user's system unchanged, whatever S3 checksum is asked for.
+        """Ignore the choice of a checksum for S3 uploads, and return this same system wrapper.
 
-        It sends no S3 uploads that could carry one.
+        The wrapper sends no S3 uploads.
         """
         return self
 
@@ -207,7 +208,7 @@ class Guard(InstrumentedSystem):
 
     @override
     def has_unsent_traffic(self) -> bool:
-        """Return whether a trial has yet to send some of the kinds of S3 upload that it planned."""
+        """Return whether straybit must go on sending S3 uploads, to cover every planned kind."""
         return InstrumentedSystem.has_unsent_traffic(self)
 
     @override
@@ -311,7 +312,7 @@ class Guard(InstrumentedSystem):
         return self._system.replay_command(flips, budgets)
 
     def why_no_alarm(self) -> str:
-        """Refuse to wait for an alarm with UnsupportedError: only the model of S3 has alarms."""
+        """Raise UnsupportedError for `expect_alarm`: only straybit's model of S3 raises alarms."""
         raise UnsupportedError(
             "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
         )
@@ -380,10 +381,10 @@ class Guard(InstrumentedSystem):
             yield Problem.down(exit.service, "has exited")
 
     def _unless_crashed(self, call: Callable[[], T], fallback: T) -> T:
-        """Call a method of the user's system, or return `fallback` if a crash makes it raise.
+        """Call a method of the user's system; return `fallback` if it fails as a service crashed.
 
-        Few clients handle a crashed service.
-        The crash is an outcome of the trial, and not an error of the target.
+        Few users' clients can handle a crashed service.
+        The crash is a result of the trial, and must not be reported as a bug in the user's code.
         """
         try:
             return call()

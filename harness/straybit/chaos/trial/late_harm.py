@@ -27,7 +27,7 @@ RECENT_S = 0.5
 
 
 class LateHarmWatch:
-    """Detects that a system breaks again after it has recovered from a run's latest fault.
+    """Detects that a system breaks again after it seemed to have recovered from a fault.
 
     It stops watching when a test disturbs the system on purpose.
     """
@@ -80,9 +80,9 @@ class LateHarmWatch:
             self._worked_at = clock.now()
 
     def _find_problems(self, observer: Observer) -> Sequence[str] | None:
-        """Return the problems that have appeared in a system since it recovered from a fault.
+        """Return the exits and failed probes since a system recovered from its last fault.
 
-        Return None if the test or the machine may have caused them.
+        Return None if the test itself or the test machine may have caused them.
         """
         subject = observer.subject
 
@@ -109,9 +109,9 @@ class LateHarmWatch:
 def _await_working(
     observer: Observer, new_deadline: Callable[[], Deadline], *, give_up: Callable[[], object]
 ) -> Sequence[str]:
-    """Wait until the system works, and return the problems that remain.
+    """Wait until a system that had recovered passes its probes; return any remaining problems.
 
-    Skip a probe or a client that a test supplied, since it may be gone by now.
+    Probes and clients that a test supplied are skipped, since that test may have ended.
     """
     subject = observer.subject
     if subject.system.has_tests_own_probe or give_up():

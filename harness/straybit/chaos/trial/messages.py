@@ -16,10 +16,11 @@ POLL_INTERVAL_S = 0.02
 
 
 class MessageWatch:
-    """Waits for a trial's flipped messages to arrive, and meanwhile checks for wrong data.
+    """Waits until a trial's flips have hit network messages, and watches for wrong data.
 
-    Without `sends_traffic`, a wait relies on the traffic of the code that runs the trial.
-    Once `is_judged` returns true, the receivers of the messages are no longer asked.
+    It sends traffic for them to hit only with `sends_traffic`.
+    Otherwise, the code that runs the trial must do that.
+    Once `is_judged` returns true, it no longer asks the receivers whether they read the messages.
     """
 
     def __init__(
@@ -42,7 +43,10 @@ class MessageWatch:
         self._is_judged = is_judged
 
     def drive(self, link: str) -> None:
-        """Send traffic over a link, but first look for wrong data that it could overwrite."""
+        """Send requests over a link, so that a flip has a message to corrupt.
+
+        First look for wrong data in the system, since these requests could overwrite it.
+        """
         self._look_if_due(after_each_receipt=True)
         workloads = self._observer.workloads  # a system that was not steady has none
         active = [fault for fault in self._faults if fault in self._log.active]
@@ -61,7 +65,10 @@ class MessageWatch:
             self._observer.read_state()
 
     def wait_delivered(self, within_s: float) -> bool:
-        """Send traffic until every flip is acknowledged; return whether that happened in time."""
+        """Send traffic until each flip has corrupted a message, and that message has arrived.
+
+        Return whether that happened within `within_s` seconds.
+        """
 
         def drive_and_check() -> bool:
             unsent = self.unsent_periods()
@@ -92,9 +99,9 @@ class MessageWatch:
             )
 
     def watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Wait until a given function returns true, and meanwhile check for wrong data.
+        """Wait until a condition holds, and keep looking for wrong data in the system meanwhile.
 
-        The check cannot wait, because the next message may overwrite the damage.
+        Looking only afterwards would be too late, because a later message may overwrite the damage.
         """
 
         def look_and_check() -> bool:

@@ -55,9 +55,9 @@ MAX_SAMPLES = 1_000
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """A snapshot from before a fault: the time, the system's data, and its count of exits.
+    """A snapshot from before a fault: the time, the system's data, and how many processes exited.
 
-    Only what happens after this moment counts as evidence.
+    Only what happens after this moment counts as an effect of the fault.
     """
 
     at: float
@@ -67,14 +67,15 @@ class Checkpoint:
 
     @classmethod
     def take(cls, backend: Backend, baseline: State) -> Checkpoint:
-        """Take a snapshot before a fault: the time, the given data, and the number of exits."""
+        """Snapshot the system before a fault: the time, its data, and the process exits so far."""
         return cls(backend.clock.now(), len(backend.exits()), baseline)
 
 
 class Observer:
-    """Collects observations of the system under test into the history of one trial.
+    """Records what happens to the system during one trial, such as exits and failed requests.
 
-    It starts at `checkpoint`. It never waits, and judges nothing.
+    It writes to the trial's history, from the moment `checkpoint` on.
+    It never waits, and decides no verdict.
     """
 
     def __init__(
@@ -108,9 +109,9 @@ class Observer:
         self.describe_system()
 
     def describe_system(self) -> None:
-        """Record in the trial's history which replicas, callers and S3 uploads the system has.
+        """Record the system's set-up in the trial's history, such as its replicas and callers.
 
-        That depends on the flips for which the system was prepared.
+        That includes the kinds of S3 upload that are left out, which depend on the trial's flips.
         """
         history, subject = self.history, self.subject
         replicas = subject.system.application_replicas
@@ -162,9 +163,9 @@ class Observer:
     # -- faults ------------------------------------------------------------------------------------
 
     def apply(self, *faults: Fault) -> None:
-        """Apply one fault of a trial, or several that begin at one instant, and record them.
+        """Apply one or more faults to the system at the same instant, and record them.
 
-        Several faults must be a group from `group_by_instant`.
+        Several faults must be a group that `group_by_instant` has returned.
         """
         for fault in faults:
             fault.choose_victim()
@@ -185,7 +186,7 @@ class Observer:
         return fault in self._periods
 
     def examiners_of_last_fault(self) -> Sequence[Examiner]:
-        """Return the objects that diagnose why the trial's latest fault has done harm."""
+        """Return the objects that can inspect containers for why the latest fault did harm."""
         return next((fault.examiners for fault in reversed(self._periods)), ())
 
     def probes_of_faults(self) -> list[HealthProbe]:
@@ -203,7 +204,7 @@ class Observer:
                 period.receipts = tuple(fault.receipts())
 
     def fetch_side_faults(self) -> None:
-        """Record in a trial's history the faults that the test has applied outside that trial."""
+        """Add to a trial's history the faults that its test applied directly, as with `kill`."""
         disruptions = self._log.disruptions_since(self._checkpoint.at)
         own = self.history.faults
         self.history.side_faults = [period for period in disruptions if period not in own]
@@ -240,7 +241,7 @@ class Observer:
         self.fetch_log()
 
     def reread(self) -> None:
-        """Read back what straybit's traffic and the test have written, and record the replies."""
+        """Read back the data that straybit and the test wrote, and record the system's replies."""
         history = self.history
         for answer in self._system.reread():
             self._add_answer(self.stage, answer, "")
@@ -254,9 +255,10 @@ class Observer:
         self.fetch_log()
 
     def read_objects(self, lagging: Collection[str] | None = None) -> None:
-        """Read back the S3 objects that were uploaded during a trial, except the workload's.
+        """Read back the S3 objects that were uploaded during a trial, to verify their content.
 
-        With `lagging`, read only those paths.
+        The workload's objects are left out.
+        With `lagging`, read only the objects at those paths.
         """
         if self._system.uploads is not None:
             self._system.uploads.read_back(self.stage, lagging)
@@ -284,7 +286,7 @@ class Observer:
         self.history.log = sorted(log, key=attrgetter("invoked"))
 
     def fetch_probe_requests(self) -> None:
-        """Copy the probes' latest requests into the trial's record, before they are discarded."""
+        """Copy the probes' requests into the trial's log of requests, before they are evicted."""
         if (probe_log := self._system.probe_log) is not None:
             for operation in probe_log.operations(after=self._last_probe):
                 self._last_probe = self._own_log.add(operation).invoked
@@ -305,9 +307,9 @@ class Observer:
         self.history.answers.append(ClientAnswer(stage, answer))
 
     def fetch_notices(self) -> None:
-        """Add the system's new reports of detected damage to the trial's history.
+        """Add the errors that the system's integrity checks have reported to the trial's history.
 
-        Also find out which of them are about the flipped messages of other trials.
+        Also find out which of those errors are about messages that other trials have corrupted.
         """
         history = self.history
         self.fetch_log()
@@ -384,11 +386,11 @@ class Observer:
         history.hindrances = tuple(itertools.chain.from_iterable(by_node))
 
     def fetch_last_output(self) -> None:
-        """Save in the trial's history the log excerpt that best explains a failure.
+        """Save in the trial's history the excerpt of a service's log that best explains a failure.
 
-        That is the log of a caller that has failed, or of a node that is down for good.
-        Without either, it is that of the node which maintenance has started last.
-        If maintenance has halted, the callers come last, as they only show the consequence.
+        The first choice is a caller that has failed, and the second a node that is down for good.
+        The third is the node that a fault, such as a rolling restart, has started last.
+        If such a fault could not finish, the callers come last, as they only show the consequence.
         """
         history = self.history
         of_dependents = (
@@ -426,9 +428,9 @@ class Observer:
         return Deadline(self.subject.clock, timeout_s, since=since, read_load=read_load)
 
     def fetch_conditions(self) -> None:
-        """Record client requests, exits, machine load and clock jumps in the trial's history.
+        """Record client requests, process exits, machine load and clock jumps for the trial.
 
-        This consumes nothing that the observer of another trial needs.
+        Reading these does not use them up, so that another trial can still record them, too.
         """
         history = self.history
         self.fetch_log()
@@ -445,7 +447,7 @@ class Observer:
         history.servers = {service: self._backend.server(service) for service in sorted(services)}
 
     def fetch_all(self) -> None:
-        """Update all parts of a trial's history that need no waiting, such as its receipts."""
+        """Update a trial's history with all evidence that is available without waiting."""
         history = self.history
         self.fetch_receipts()
         missed = [fault for fault, period in self._periods.items() if not period.receipts]

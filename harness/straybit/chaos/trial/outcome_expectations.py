@@ -67,11 +67,11 @@ def check_outcome(
     suspects: Sequence[str],
     gets_advice: bool = False,
 ) -> None:
-    """Raise TrialFailed unless a trial's outcome is one that its test expects, or is harmless.
+    """Raise TrialFailed if a trial's outcome is not one of those that its test expects.
 
-    A harmless outcome only passes if the test expects none.
+    If the test expects none in particular, any harmless outcome passes.
     `suspects` are earlier flips that nobody noticed.
-    If the failure `gets_advice` at the end of its test, its message has none.
+    With `gets_advice`, the message has no advice, since that is added at the end of the test.
     """
     _require_known_outcome(record.outcome, findings, expected)
     if record.outcome in expected:
@@ -95,9 +95,9 @@ def check_outcome(
 def _require_known_outcome(
     outcome: Outcome, findings: TrialFindings, expected: frozenset[Outcome]
 ) -> None:
-    """Raise InvalidTrial if a trial's outcome may hinge on a node's log that cannot be read.
+    """Raise InvalidTrial if `expect_outcome` cannot be decided, as a node's log is unavailable.
 
-    That is so if a report of damage in that log would change whether the outcome is expected.
+    That is so if an error about damage in that log would change whether the expectation is met.
     """
     missing = findings.history.missing_logs
     if not missing or outcome is Outcome.INVALID:

@@ -73,9 +73,9 @@ def _begin_no_workload(has_update: bool) -> WorkloadStart:
 class Phases:
     """Runs the phases of a trial, from applying the faults to judging the recovery.
 
-    All that it learns goes into its `history`.
-    `FaultDriver` acts during the faults, `MessageWatch` follows flips, and `Prober` the recovery.
-    `Trial` adds the `with` block and the expectations.
+    It records all observations in its `history`.
+    `FaultDriver` applies the faults, `MessageWatch` waits for flips, and `Prober` for the recovery.
+    The subclass `Trial` adds the `with` block and the `expect_...` methods.
     """
 
     def __init__(
@@ -209,9 +209,10 @@ class Phases:
 
     @contextmanager
     def phases(self) -> Iterator[None]:
-        """Guard a `with` block that runs a trial, so that it leaves nothing behind.
+        """Clean up after the trial that runs in a `with` block, even if the block raises.
 
-        Remove every fault if the block raises, and always release the system for other trials.
+        If it raises, remove every fault.
+        In any case, release the system for other trials.
         """
         try:
             yield
@@ -351,9 +352,9 @@ class Phases:
         return self._driver.adding(faults)
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
-        """Run the probes once if a fault has made a service unavailable, and no probe saw that.
+        """Probe the system once if a fault has taken a service down, and no probe has noticed.
 
-        Skip that while a flip waits for a message, since a probe could trigger it.
+        Skip that while a flip is waiting for a message to corrupt, since it could hit the probe's.
         """
         self._driver.look_for_symptoms(faults)
 
@@ -362,9 +363,9 @@ class Phases:
         self._driver.settle()
 
     def go_on(self) -> None:
-        """Give damage time to spread in the system under test, and check for wrong data.
+        """Let the system run on so that damage can spread, and look for wrong data meanwhile.
 
-        The state is compared with that before the faults after each step of the system's `go_on`.
+        After each step of the system's `go_on`, its data is compared with that before the faults.
         """
         self._driver.go_on()
 
@@ -407,10 +408,10 @@ class Phases:
     # -- after the faults --------------------------------------------------------------------------
 
     def revert(self, *, await_effect: bool = False) -> None:
-        """Remove every fault of the trial. It is safe to call this twice.
+        """Remove every fault of the trial from the system. It is safe to call this twice.
 
-        With `await_effect`, an outage stays until a probe has noticed it.
-        If any toxic cannot be removed, raises the last ProxyError.
+        With `await_effect`, a node stays down until a probe has noticed that.
+        Raises the last ProxyError if any fault cannot be removed from the proxy.
         """
         self._move(TrialEvent.REVERT)
         self._steps.schedule.changes.clear()
@@ -430,8 +431,9 @@ class Phases:
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system has recovered from the faults, then read back what was written.
 
-        It must be steady and undamaged. Damage that remains is called sticky.
-        `since_s` is when the recovery began, in seconds of the run; by default, at the revert.
+        To count as recovered, it must be steady and undamaged.
+        `since_s` is when the recovery began, in seconds of the run.
+        By default, it began when the faults were removed.
         """
         self._move(TrialEvent.RECOVER)
         history = self.history
@@ -489,9 +491,9 @@ class Phases:
         run_aftershock(self._observer)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
-        """Judge the trial from its history, then store and return its record.
+        """Decide a trial's outcome from what was observed, and save and return the result.
 
-        `sticky` says whether damage has remained, and overrides what `recover` found.
+        `sticky` says whether damage has outlasted the recovery, and overrides what `recover` found.
         """
         if sticky is not None:
             self.history.sticky = sticky
@@ -525,11 +527,12 @@ class Phases:
     def explore(
         self, hold: Callable[[], None], *, is_decided: Callable[[], bool], grace_s: float
     ) -> records.Trial:
-        """Run a whole trial for an automatic search for harmful faults, and return its record.
+        """Run one trial of an automatic search for harmful faults, and return its result.
 
-        The search judges the history by itself. The faults last while `hold` runs.
-        If `is_decided` then says that harm is proven,
-        the trial waits only `grace_s` seconds for a recovery.
+        The search, and not the trial, decides what counts as a failure.
+        The faults last while `hold` runs.
+        If `is_decided` then says that harm is proven, the trial waits only `grace_s` seconds for a
+        recovery.
         Raises InvalidTrial if the system is not steady before the faults.
         """
         with self.phases():

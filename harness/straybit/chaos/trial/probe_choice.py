@@ -78,9 +78,9 @@ class ProbeChoice:
         return [*observer.probes_of_faults(), *_independent(of_system), *of_stores, *dependents]
 
     def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
-        """Return a list of probes with the probe for wrong data inserted.
+        """Add the probe that looks for wrong values in the system's data to a list of probes.
 
-        That one comes before the probes whose writes could overwrite wrong data.
+        It is placed before the probes that write, since those could overwrite a wrong value.
         """
         readers = [probe for probe in probes if not probe.overwrites]
         writers = [probe for probe in probes if probe.overwrites]
@@ -88,7 +88,10 @@ class ProbeChoice:
 
 
 def basic_probes(system: InstrumentedSystem) -> list[HealthProbe]:
-    """Return the probes of a system's own health while no fault is active, except callers'."""
+    """Return the probes that check a system's health when no fault is active.
+
+    The probes of its callers are left out.
+    """
     return _independent(system.health_probes(is_disrupted=False))
 
 

@@ -50,10 +50,10 @@ A failure can then say how long the recovery really took.
 
 
 class Prober:
-    """Probes the system under test until a fault shows, or until it has recovered.
+    """Runs health probes repeatedly, until one notices a fault or the system has recovered.
 
     For a recovery, the `extra` probes must pass, too.
-    The wait for it ends early if `is_hopeless` returns true after a round of probes has failed.
+    The wait for a recovery ends early if `is_hopeless` returns true after a failed round of probes.
     """
 
     def __init__(
@@ -144,8 +144,9 @@ class Prober:
             self._clock.wait_until(is_back, timeout_s, every_s=self._every_s)
 
     def check_caught_up(self, since: float, *, only: HealthProbe | None) -> tuple[str, ...]:
-        """Check that the nodes work and have all writes from before `since`; return problems.
+        """Probe whether the nodes work and have caught up after a fault, and return any problems.
 
+        They must have all writes from before the time `since`.
         With `only`, run that one probe instead.
         """
         probes = [only] if only else self._choice.for_interlude()
@@ -245,10 +246,10 @@ class Prober:
             self._observer.read_state()
 
     def _limit_workload(self, latest: ProbeRound) -> None:
-        """Limit the writes to the model of S3 while probes confirm that it has recovered.
+        """Pause the workload if straybit's model of S3 takes too long to confirm its recovery.
 
         The workload goes on only for as long as a series of good probes should take.
-        If processors are short, the probes take longer, and more writes would slow them further.
+        On an overloaded machine, the probes take longer, and more writes would slow them further.
         """
         workloads = self._observer.workloads
         if workloads is None or not self._subject.traits.collapses_under_load:
@@ -268,9 +269,10 @@ class Prober:
         return self._run_round(basic_probes(self._subject.system))
 
     def _counts_passing_damage(self) -> bool:
-        """Return whether a trial must treat even a temporary wrong value in a node as damage now.
+        """Return whether a wrong value seen now counts as damage, even if it is later corrected.
 
-        If not, only the final state matters, and reading earlier ones would delay the probes.
+        If not, only the system's final data matters, and reading it now would just delay the
+        probes.
         """
         excused_from, excused_until = excused_span(self._history)
         return not excused_from <= self._clock.now() < excused_until
@@ -344,8 +346,8 @@ class Prober:
     ) -> tuple[str, ...]:
         """Run probes in order until one fails, record the results, and return the problems.
 
-        With `always_state`, the probe that compares the state runs even after a failure.
-        With `reads_all`, so does every probe that cannot overwrite damage.
+        With `always_state`, the probe that looks for wrong data runs even after a failure.
+        With `reads_all`, so does every probe that only reads.
         """
         results: list[ProbeResult] = []
         state = self._choice.state

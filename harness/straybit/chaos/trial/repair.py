@@ -18,10 +18,10 @@ from straybit.journal.records import Recovery
 
 
 class Repair:
-    """Times and judges a system's recovery from a repair that the test itself makes.
+    """Measures how long a system takes to recover after a test has repaired its own faults.
 
     The `extra` probes must pass, too.
-    If `is_in_trial` is true, the surrounding trial collects the notices and judges any harm.
+    With `is_in_trial`, a surrounding trial collects the system's error reports and judges any harm.
     `began` and `ended` are the times of the `with` block that makes the repair.
     `recovery` is set if the recovery time has a verdict.
     """
@@ -39,9 +39,10 @@ class Repair:
 
     @contextmanager
     def timed(self, fault_ended: Callable[[], float | None] = lambda: None) -> Iterator[None]:
-        """Measure the time from the start of a repair in a `with` block until the system works.
+        """Time the recovery after the `with` block in which a test repairs the system.
 
-        If `fault_ended` returns an earlier time after the block, the measurement counts from then.
+        The time counts from the start of the block, or from what `fault_ended` returns if that is
+        earlier.
         Raises TrialFailed for any harm, and if the system recovers too late or not at all.
         Raises InvalidTrial if nothing is wrong before the block, or if the time has no verdict.
         """

@@ -66,9 +66,10 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
 
 
 def with_suggested_checks(message: str, findings: TrialFindings) -> str:
-    """Add suggestions for the key `checks` to the failure message of a trial with bit rot.
+    """Extend a failure after bit rot with log patterns that the user could add to `checks`.
 
-    The failure may only be a node's refusal of the damaged file. Add none if data was wrong.
+    With such a pattern, straybit could tell that a node has rightly refused its damaged file.
+    Add nothing if data was wrong.
     """
     if not findings.rots or findings.has_wrong_data:
         return message

@@ -35,7 +35,7 @@ class RotWatch:
 
     @property
     def _damages(self) -> list[FileDamage]:
-        """The damage to files that the trial's bit rot faults have done so far."""
+        """An object for each file that the trial has damaged with bit rot so far."""
         return [
             fault.damage
             for fault in self._faults

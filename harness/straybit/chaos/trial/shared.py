@@ -15,7 +15,7 @@ from straybit.target import System
 
 @dataclass(eq=False, kw_only=True)
 class SharedState(ABC):
-    """The data that all trials of one test share, such as failures deferred to its end.
+    """The bookkeeping that all trials of one test share, such as failures to raise at its end.
 
     It is the part of `Trials` that a trial uses. Importing `Trials` there would be circular.
     """
@@ -32,7 +32,7 @@ class SharedState(ABC):
     @property
     @abstractmethod
     def gives_advice(self) -> bool:
-        """Whether advice is added to a failure's message at the end of the test."""
+        """Whether likely causes and remedies are added to a failure's message at the test's end."""
 
     @property
     @abstractmethod
@@ -41,7 +41,7 @@ class SharedState(ABC):
 
 
 def shared_state_of(system: System) -> SharedState | None:
-    """Return the data, such as deferred failures, that a test's trials on a system share.
+    """Return the bookkeeping, such as deferred failures, that one test's trials all share.
 
     Return None if the system's trials are not created by `Trials`.
     """

@@ -18,11 +18,12 @@ from straybit_faults.client import ProxySilentError
 
 
 class StarvationWatch:
-    """Tells whether a test's error is due to a busy machine, or to straybit's own tools.
+    """Decides whether an exception in a test is the fault of the test environment.
 
-    It measures the machine's load during the whole test.
+    That may be a busy machine, or straybit's proxy, its clients or the container engine.
+    This class measures the machine's load during the whole test.
     `last_reply` returns the latest reply that one of straybit's S3 clients got.
-    `timeouts` are the errors of straybit's other clients for a service that did not answer.
+    `timeouts` are the exceptions that straybit's other clients raise if a service does not answer.
     """
 
     def __init__(
@@ -75,9 +76,10 @@ class StarvationWatch:
 
 
 def find_engine_failure(backend: Backend, earlier_exits: int) -> str:
-    """Return why the connection to the container engine failed, or "" if it did not.
+    """Return why straybit lost its connection to the container engine, or "" if it did not.
 
-    Ignore the first `earlier_exits` exits that the backend has recorded.
+    The backend records that like a service's exit.
+    Its first `earlier_exits` exits are ignored.
     """
     for exit in backend.exits()[earlier_exits:]:
         if exit.service == ENGINE:

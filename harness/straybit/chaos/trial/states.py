@@ -10,7 +10,7 @@ from straybit.target import Late, State, Step
 
 
 class Lacking(dict[str, object]):
-    """A dictionary of the entries that are missing from a service's data, used as its state.
+    """The entries that a service should hold but lacks, reported in place of its full data.
 
     They count as lost unless the service gets them back.
     """

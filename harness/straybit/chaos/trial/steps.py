@@ -16,9 +16,10 @@ from straybit_faults.flip import Flip
 
 
 class TrialSteps:
-    """The faults of one trial and their schedule. It lists them in the history, flips first.
+    """The list of a trial's faults, with the schedule on which they begin and end.
 
     `untimed` are the faults that last for the whole `with` block, and `schedule` has the others.
+    Each fault is also listed in the trial's history, flips first.
     """
 
     def __init__(
@@ -66,9 +67,10 @@ class TrialSteps:
 
     @property
     def stopped(self) -> set[str]:
-        """The nodes that the trial stops together, or one by one in a rolling restart.
+        """The nodes that a trial's faults stop at the same time, or in a rolling restart.
 
-        Other faults with a schedule do not count, since the store may fail over between them.
+        Nodes that other scheduled faults stop do not count, since the store may fail over between
+        those faults.
         """
         faults = [one for one in self.faults if one.comes_last or one.takes_turns] + self.untimed
         stops = (fault for fault in faults if fault.halts and not self.damages_files)

@@ -25,7 +25,7 @@ from straybit.chaos.trial.phases import Phases
 
 
 class StoreTrial(Phases):
-    """The methods of `Trial` that act on stores and check their promises.
+    """The part of `Trial` with the methods that act on stores, or assert their guarantees.
 
     `Trial` calls `_check_workload` after its `with` block.
     """
@@ -92,9 +92,9 @@ class StoreTrial(Phases):
         self._was_available = True
 
     def _confirm_available(self) -> None:
-        """Before a trial with `expect_available` ends, wait once more until writes succeed.
+        """Wait until writes succeed once more, at the end of a trial with `expect_available`.
 
-        They may have failed again, since a new leader may close connections.
+        Writes may have failed again since that call, because a new leader may close connections.
         """
         if self._was_available and (within_s := self.history.available_within_s):
             await_available(self._observer, within_s, meanwhile=self._driver.observe_fault)

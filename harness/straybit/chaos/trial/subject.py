@@ -32,9 +32,9 @@ _EARLIER_TRIALS: WeakKeyDictionary[Backend, EarlierTrials] = WeakKeyDictionary()
 
 
 class Subject:
-    """The system under test as one trial sees it, with the settings for how long to wait for it.
+    """A trial's handle on the system under test, with its clock and the timeouts that suit it.
 
-    `requests` has what the test itself sends, if there is a test.
+    `requests` records the requests that the test itself sends, if there is a test.
     """
 
     def __init__(self, system: System, requests: ClientTap | None = None) -> None:
@@ -60,9 +60,10 @@ class Subject:
         self._min_timeouts = BUDGETS if system.is_own else {}
 
     def timeout_s(self, budgets: Mapping[str, float], name: str) -> float:
-        """Return the timeout in seconds for awaiting an event with a budget, such as a recovery.
+        """Return how many seconds to wait for an event that has a budget, such as a recovery.
 
-        The model of S3 gets at least the default budget, so that an overrun can be measured.
+        For straybit's model of S3, that is at least the default budget, so that a shorter budget's
+        overrun can be measured.
         """
         return max(budgets[name], self._min_timeouts.get(name, 0.0) * self.traits.slow_motion)
 

@@ -26,7 +26,7 @@ from straybit_faults.wire import Direction
 
 
 class TargetView(Guard):
-    """A wrapper that adds S3 uploads to the traffic and the probes of a user's system.
+    """A wrapper of a user's system that sends S3 uploads to it, as test traffic and as probes.
 
     With a `checksum` other than the default, these uploads are the only traffic.
     `workload` replaces all traffic, and `steady` all probes.
@@ -151,9 +151,10 @@ class TargetView(Guard):
 
     @override
     def health_probes(self, *, is_disrupted: bool, since: float = 0.0) -> Sequence[HealthProbe]:
-        """Return the system's probes and S3 upload probes, or the test's own probe instead.
+        """Return the health probes of a user's system, plus test uploads to its S3 services.
 
-        The probes of callers are always included, so that the history can name them.
+        If the test has its own probe, that replaces all of them except the probes of callers.
+        Those are always included, so that reports can name the callers.
         """
         probes = list(super().health_probes(is_disrupted=is_disrupted, since=since))
         if self._custom_probe is not None:

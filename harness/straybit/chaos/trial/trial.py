@@ -66,7 +66,10 @@ ALARM_TIMEOUT_S = 20.0
 
 
 class AssertedLimit(msgspec.Struct, frozen=True):
-    """A time limit that a test asserted. `took_s` is None if the awaited event never came."""
+    """A time limit that a test asserted, with the time that the awaited event really took.
+
+    `took_s` is None if the event never came.
+    """
 
     within_s: float
     took_s: float | None
@@ -140,9 +143,9 @@ class Trial(StoreTrial):
             self._check_workload()
 
     def _failure_behind(self, error: BaseException) -> TrialFailed | None:
-        """Return a test failure if a trial saw wrong data or a crash before it raised InvalidTrial.
+        """Return a failure to raise instead of InvalidTrial if wrong data or a crash was seen.
 
-        Without it, the test would run again, and might then pass.
+        Otherwise, the test would be repeated for lack of a verdict, and might then pass.
         """
         if not isinstance(error, InvalidTrial) or self._expected or not self._options.raises:
             return None
@@ -201,7 +204,7 @@ class Trial(StoreTrial):
         steady_rounds: int = PROBES,
         may_end: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Run the whole trial as one round of a storm, which judges the history by itself.
+        """Run this trial from start to end as one round of a storm, which gives the verdict.
 
         A timed fault ends early once `may_end` returns true.
         `steady_rounds` good probes in a row are enough for a recovery.
@@ -481,9 +484,10 @@ class Trial(StoreTrial):
             self._check_outcome(self.record)
 
     def _check_or_defer(self, record: records.Trial) -> None:
-        """Check a trial's outcome, but defer a failure to the end of the test where possible.
+        """Compare a trial's outcome with the expected one, and fail at the test's end if need be.
 
         Until then, the test can still declare that outcome with `expect_outcome`.
+        If it has already named other outcomes, or there is no test, the failure is raised at once.
         """
         if not self._options.raises:
             return

@@ -51,7 +51,7 @@ class Trials(SharedState):
     budgets: dict[str, float] | None = None
     on_trial: Callable[[str], None] = lambda _: None
     options: Mapping[str, Any] = field(default_factory=dict)
-    """Arguments of `Trial` with which a command replaces those of a test."""
+    """Extra arguments for each `Trial`. Those from straybit's commands override the test's."""
     made: tuple[Trial, ...] = ()
     """Every trial, in order. A trial that was ended by an exception has no record."""
     repairs: tuple[Repair, ...] = ()
@@ -125,9 +125,9 @@ class Trials(SharedState):
 
     @contextmanager
     def void_at_limits(self) -> Iterator[None]:
-        """Leave a test without a verdict if it fails after a container hit a resource limit.
+        """Turn a failure in a `with` block into InvalidTrial if a container hit a resource limit.
 
-        This turns a failure in the `with` block into InvalidTrial.
+        The limit may have caused the failure, so the test has no verdict.
         """
         __tracebackhide__ = True
         system = self.system
@@ -144,7 +144,10 @@ class Trials(SharedState):
             raise InvalidTrial(message).with_traceback(failure.__traceback__) from None
 
     def set_aside(self, trial: Trial) -> None:
-        """Exclude the latest trial, and any harm that it has left, from its test's result."""
+        """Keep a trial, and any harm that it has done, from affecting whether its test passes.
+
+        It must be the test's latest trial.
+        """
         self.asides.append(trial)
         self.late_harm.forget()
         if self.unnamed:
@@ -250,7 +253,7 @@ def replay_command(
     aftershock: bool = False,
     provoke: str = "",
 ) -> str:
-    """Return the command that replays these flips, or an empty string if there is none."""
+    """Return the shell command with which a user can repeat a trial's flips, or "" if none can."""
     if system.found_as:
         seed = seed_of(system.backend)
         return target_command(
@@ -271,7 +274,10 @@ def target_command(
     aftershock: bool,
     provoke: str = "",
 ) -> str:
-    """Return the `straybit replay` command that repeats the given flips on a named target."""
+    """Return the `straybit replay` command that repeats the given flips on a user's system.
+
+    `name` is what the option `--target` needs to find that system.
+    """
     words = ["straybit", "replay", *map(str, flips), "--target", name]
     if provoke:
         words += ["--provoke", provoke]

@@ -88,9 +88,11 @@ def describe_undetected(
 
 
 def find_check(name: str, checks: Collection[str]) -> str:
-    """Look up a check's name among the system's checks, also in lower case, and return it.
+    """Resolve the name of an integrity check that a test has given to one that the system has.
 
-    A system that lists no checks accepts any name. Raises UnknownCheckError.
+    The name may also match in lower case.
+    A system that lists no checks accepts any name.
+    Raises UnknownCheckError.
     """
     if not checks or name in checks:
         return name

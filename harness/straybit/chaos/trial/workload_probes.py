@@ -31,9 +31,10 @@ def symptom_probes(observer: Observer) -> list[HealthProbe]:
 
 
 def recovery_probes(observer: Observer) -> list[HealthProbe]:
-    """Return probes that pass once each node and user's proxy accepts writes again after a fault.
+    """Return probes that pass once a store's nodes and proxies accept writes again after a fault.
 
-    They need only accept what they accepted before the fault.
+    The proxies are the user's own.
+    Each node need only accept the kinds of request that it accepted before the fault.
     """
 
     def refusals(workload: TrafficProbe) -> list[Problem]:
@@ -67,9 +68,9 @@ def _probing(observer: Observer) -> list[TrafficProbe]:
 
 
 def has_lost_writes(observer: Observer, before: float) -> bool:
-    """Return whether a write from before the given time is missing on every node.
+    """Return whether one of the workload's writes from before a time is missing on every node.
 
-    This reads while the workloads run.
+    This reads the stores without pausing the workloads.
     """
     workloads = SpotChecker.among(observer.workloads or ())
     return any(workload.is_lost_everywhere(before) for workload in workloads)

@@ -47,9 +47,9 @@ HURRIED_SEED_TIMEOUT_S = 1.0
 
 @dataclass(frozen=True)
 class WorkloadStart:
-    """The result of starting a trial's workloads: those that run, or why there are none.
+    """The result of starting a trial's workloads: those that run, or the reason why none does.
 
-    With `is_doubt`, the trial has no verdict.
+    With `is_doubt`, that reason leaves the trial without a verdict.
     """
 
     workloads: WorkloadSet | None = None
@@ -58,7 +58,7 @@ class WorkloadStart:
 
 
 BeginWorkload = Callable[[bool], WorkloadStart]
-"""A function that starts the workloads. It takes whether an `UpdateWatch` has the tables."""
+"""A function that starts the workloads. Its argument is `has_update` of `Workloads.begin`."""
 
 
 @dataclass
@@ -183,9 +183,11 @@ class Workloads:
     def reserved(
         self, choice: WorkloadChoice = None, *, stopped: Collection[str] = ()
     ) -> Iterator[BeginWorkload]:
-        """Reserve the workloads for one trial during a `with` block, and end any that still run.
+        """Give one trial the sole right to run workloads, for the duration of a `with` block.
 
-        Yield a function that starts the trial's own. `stopped` are the nodes that this trial stops.
+        Outside a storm, first stop any that still run.
+        Yield a function that starts this trial's workloads.
+        `stopped` are the nodes that this trial stops.
         """
         if not self._reservation.acquire(blocking=False):
             yield lambda _: WorkloadStart(why_none="that is left to the surrounding trial")
@@ -205,13 +207,12 @@ class Workloads:
     def begin(self, choice: WorkloadChoice = None, has_update: bool = False) -> WorkloadStart:
         """Start the workloads of a trial: the default one, and those that `choice` names.
 
-        They replace the current ones, except in a storm, where those go on.
-
-        The new workloads store their first data.
-        Raises EarlyLossError if a store lacks some of that.
-        Raises InvalidTrial if a store must not be written.
-
-        With `has_update`, the stores whose values an `UpdateWatch` compares get no watch.
+        They replace the running workloads, except in a storm, where those go on.
+        The new workloads first store some initial data.
+        Raises EarlyLossError if a store loses some of that, and InvalidTrial if a store must not be
+        written.
+        With `has_update`, the user's data is not watched in the stores whose values an
+        `UpdateWatch` compares.
         """
         if self._storm is not None and self.current is not None:
             return self._begin_next_round(self.current, self._storm, has_update)
@@ -248,7 +249,7 @@ class Workloads:
         return list(filter(None, watches))
 
     def _review_rooms(self) -> str:
-        """Return why a store has no room for the workload's writes, or "".
+        """Return why some store lacks the free space for the workload's writes, or "" if none does.
 
         During a fault, the stores are not asked, and their last answers hold.
         """
@@ -300,9 +301,10 @@ class Workloads:
         return [workload for store in stores for workload in opened[store]]
 
     def resume(self) -> WorkloadStart:
-        """Restart the workloads on the intact data that the current ones have written.
+        """Start new workloads that carry on with the data that the previous ones have written.
 
-        This is for a system that is broken already, and so cannot store any initial data.
+        Only the intact data is used.
+        This is for a system that is already broken, and so cannot store any initial data.
         """
         earlier = self.current
         self.end()

@@ -29,13 +29,13 @@ DATA_CHECKERS: tuple[type[DataFindings], ...] = (
 
 
 def check_data(history: TrialHistory) -> list[DataFindings]:
-    """Return the checkers' results for each workload of a trial, and for the user's own data."""
+    """Check a trial for lost or wrong data, separately for each workload and the user's data."""
     findings = (checker(history) for checker in DATA_CHECKERS)
     return [data for data in findings if data.has_checked]
 
 
 def check_workloads(history: TrialHistory) -> list[DataFindings]:
-    """Return the checkers' results for the stores on which a trial ran a workload."""
+    """Check the data of each store that had a workload in a trial, and return the findings."""
     return [data for data in check_data(history) if data.layouts]
 
 
@@ -60,7 +60,7 @@ def record_data(
     counted: set[int] | None = None,
     outcome: Outcome | None = None,
 ) -> DataCheck:
-    """Return the record of a trial's workloads and data checks that reports show.
+    """Build the part of a trial's report that says which data was checked, and what was harmed.
 
     The class `ReportContext` documents the arguments.
     """
@@ -89,15 +89,18 @@ def _harmed_nodes(workloads: Iterable[DataFindings]) -> Iterator[str]:
 
 
 def workload_for(promise: Promise) -> str | None:
-    """Return the name of the workload needed to test a promise; None if the default one can."""
+    """Return the name of the workload that can test a store's promise, such as linearizability.
+
+    Return None if the default workload can test it.
+    """
     return next(checker.workload for checker in DATA_CHECKERS if promise in checker.promises)
 
 
 def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
-    """Return the results of those checkers that can tell whether a store kept a promise.
+    """Return the findings of the workloads that can show whether a store kept a given promise.
 
     A workload that the test has asked for takes the place of the default ones.
-    Raises UnsupportedError if no checker can tell.
+    Raises UnsupportedError if no workload of the trial can show that.
     """
     judges = [data for data in check_workloads(history) if promise in data.promises]
     if not judges:
@@ -107,11 +110,12 @@ def judges_of(promise: Promise, history: TrialHistory) -> list[DataFindings]:
 
 
 def require_promise(promise: Promise, history: TrialHistory) -> dict[str, str]:
-    """Raise TrialFailed if a store broke a promise, and InvalidTrial if that is not known.
+    """Assert that every store kept a promise, such as fresh reads, during a trial.
 
+    Return the stores on which the promise cannot be checked, each with the reason.
+    These must be reported to the user.
+    Raises TrialFailed if a store broke the promise, and InvalidTrial if that is not known.
     Raises UnsupportedError if the promise cannot be checked on any store.
-    If it can be checked on only some, return the others, each with the reason.
-    The caller must report those.
     """
     judges = judges_of(promise, history)
     capable = [data for data in judges if len(data.stores_without(promise)) < len(data.layouts)]

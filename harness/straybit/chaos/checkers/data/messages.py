@@ -30,7 +30,7 @@ _CHECKS = {
 
 
 class MessageFindings(DataFindings):
-    """The checker's results on lost, changed and undelivered messages in each broker."""
+    """Finds the messages that brokers have lost, changed or not delivered during a trial."""
 
     checker = "messages"
     needs = "a broker in `stores`, or clients with `send` and `receive`"
@@ -103,9 +103,10 @@ class MessageFindings(DataFindings):
         return next(iter(self._lines(wording.describe_bypassed)), "")
 
     def _must_serve(self, topic: TopicFindings) -> bool:
-        """Return whether a broker can be required to take new messages after the fault.
+        """Return whether a trial should require a broker to accept new messages after the fault.
 
-        It can if its messages were read back, and bit rot does not keep all its nodes down.
+        It should if the broker's messages were read back, and bit rot does not keep all its nodes
+        down.
         """
         down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
         return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)

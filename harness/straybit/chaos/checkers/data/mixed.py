@@ -33,7 +33,7 @@ _CHECKS = {
 
 
 class HotKeyFindings(DataFindings):
-    """The checker's results on the hot keys that the mixed workload overwrites and deletes."""
+    """Finds lost and wrong values in the hot keys, which several clients overwrite and delete."""
 
     checker = "hot-keys"
     workload = "mixed"

@@ -1,4 +1,4 @@
-"""The findings of the default workload, from the ledger of each store."""
+"""The findings of the default workload: what became of each store's acknowledged writes."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ from straybit.journal.data_checks import DataCheck
 
 
 class WriteOnceFindings(DataFindings):
-    """The checker's results on the default workload, which writes each key only once."""
+    """Finds lost and changed writes of the default workload, which writes each key only once."""
 
     checker = "ledger"
     promises = (Promise.FRESH_READS, Promise.NO_DUPLICATES)
@@ -69,7 +69,7 @@ class WriteOnceFindings(DataFindings):
 
     @property
     def harm_through_application(self) -> list[str]:
-        """A line for each kind of harm to the data written through the user's application."""
+        """Failure messages about lost or changed data that was written through the application."""
         stores = zip(self.layouts, self.ledgers, strict=True)
         return self._describe_problems(one for layout, one in stores if layout.is_application)
 

@@ -38,7 +38,7 @@ MAX_NAMED = 3
 
 
 class OwnDataFindings(DataFindings):
-    """The checker's results on the user's own data, which straybit has not written."""
+    """Finds out whether a trial has lost or changed the user's own rows and files."""
 
     checker = "own-data"
 
@@ -104,14 +104,15 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return no unreadable nodes for the user's data; the workload's checker reports those."""
+        """Return an empty list: unreadable nodes are reported with the workload, not own data."""
         return []
 
     @override
     def read_times(self) -> list[float]:
-        """Return the times of the reads that found harm to the user's own data.
+        """Return the times of the reads that found the user's own data lost or changed.
 
-        They raise the lower bound on the recovery time, which a read without harm must not do.
+        The system had not recovered by then.
+        A read that found no harm must not lengthen the recovery time, and is left out.
         """
         harmed = {harm.store for harm in self.proven}
         checks = [check for check in self.history.own_data if check.store in harmed]
@@ -123,7 +124,7 @@ class OwnDataFindings(DataFindings):
 
     @override
     def describe(self) -> tuple[list[str], list[str]]:
-        """Return lines about the harm to the user's data, or a short remark if there is none.
+        """Return two lists for a trial's report: the harm to the user's data, and other remarks.
 
         The method `add_to` reports how much of that data was checked.
         """
@@ -135,9 +136,9 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_gaps(self) -> dict[str, str]:
-        """Return an empty dict of gaps for the user's own data.
+        """Return no gaps, since `add_to` itself reports which of the user's data went unchecked.
 
-        The method `add_to` puts those gaps into the report itself, even in storms.
+        It does so even in storms.
         """
         return {}
 
@@ -277,9 +278,10 @@ def _describe_amount(check: OwnDataCheck) -> str:
 
 
 def describe_unchecked(history: TrialHistory) -> str:
-    """Return a hint if the user's own data was not checked in some store, or "".
+    """Tell the user in which stores their own data was not checked, and how to have it checked.
 
-    A store may keep the workload's table, and lose one with other settings.
+    Return an empty string if there is no such store.
+    The workload is no substitute: a store may keep its table, and lose one with other settings.
     """
     is_model = history.traits.is_shared
     checked = {check.store for check in history.own_data}

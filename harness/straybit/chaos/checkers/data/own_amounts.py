@@ -24,9 +24,10 @@ def count_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
 
 
 def count_unread_items(checks: Iterable[OwnDataCheck]) -> dict[str, int]:
-    """Count, by kind, the user's items whose number was checked, but not their content.
+    """Count the user's items, such as queued messages, that a trial counted but did not read.
 
-    An example is the messages in a queue. Only datasets that lack no item are included.
+    The result has a count for each kind of item.
+    Only datasets that lack no item are included.
     """
     counts = Counter[str]()
     for check in checks:

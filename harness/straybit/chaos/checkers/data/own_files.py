@@ -16,9 +16,9 @@ NO_DATA_YET = (
 
 
 def describe_files(check: OwnDataCheck) -> str:
-    """Describe how many of the user's files a trial has compared in one container.
+    """Say how many of the user's files in one container were compared before and after a fault.
 
-    Return an empty string if the given result is not about files.
+    Return an empty string if `check` is not about files.
     """
     if (files := check.files) is None:
         return ""
@@ -46,9 +46,9 @@ def _describe_disposable(files: FileCheck) -> Iterator[str]:
 
 
 def describe_warnings(check: OwnDataCheck) -> Iterator[str]:
-    """Yield a warning if a container lost files and nothing shows whether that is harm.
+    """Yield a warning if files vanished from a container, and it is not known if they mattered.
 
-    That happens in histories that version 0.10 wrote.
+    That happens only for trials that straybit 0.10 recorded.
     """
     changes = check.files.folders if check.files else ()
     lost = (one for one in changes if one.fate is not FileFate.REWRITTEN)
@@ -64,9 +64,9 @@ def list_some(names: Iterable[str]) -> str:
 
 
 def count_compared(checks: Sequence[OwnDataCheck]) -> int:
-    """Count the user's files, and SQLite rows and values, that a trial has compared.
+    """Count the user's files, SQLite rows and values that were compared before and after a fault.
 
-    Data in stores is left out, because the workload's writes are counted for those.
+    Data in stores is left out, because reports count the workload's writes for those.
     """
     files = sum(one.files.at_rest for one in checks if one.files and not one.files.why_unread)
     values = sum(one.compared_values for one in checks if one.service)
@@ -78,11 +78,11 @@ def count_compared(checks: Sequence[OwnDataCheck]) -> int:
 
 
 def lacks_data(checks: Sequence[OwnDataCheck], *, is_in_use: bool) -> bool:
-    """Return whether an application has no data to test: no rows, and no files in mounts.
+    """Return whether an application has no data to test: no rows, and no files in its volumes.
 
-    This is false unless the files of its services were checked.
-    A file that keeps changing may be a log, so it counts as data only if the application
-    `is_in_use` by a visitor.
+    Return False if the files of its services were not examined.
+    A file that keeps changing may be a log file, so it counts as data only if `is_in_use` says that
+    the visitor uses the application.
     """
     if not any(one.files for one in checks):
         return False

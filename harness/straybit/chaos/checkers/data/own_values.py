@@ -11,7 +11,7 @@ from straybit.chaos.history.own_data import FileCheck, OwnDataCheck
 
 
 def count_not_found(checks: Sequence[OwnDataCheck]) -> int:
-    """Count the user's values and files that cannot be found after an application's update.
+    """Count the user's values and files that a new version of the application has lost.
 
     Losses that the user has accepted count, too.
     """
@@ -47,9 +47,9 @@ def _count_disposable(files: FileCheck) -> int:
 
 
 def describe_values(check: OwnDataCheck) -> str:
-    """Describe how many of the user's values were compared across an application's update.
+    """Say how many database values were compared between two versions of the application.
 
-    Return an empty string if the given result is about files, or not about an update.
+    Return an empty string if `check` is about files, or not about an update to a new version.
     """
     if check.update is None or check.files is not None:
         return ""

@@ -21,7 +21,10 @@ EXPIRED = "they had expired, according to `keeps_data_for`"
 
 
 class Promise(StrEnum):
-    """A guarantee that only some stores give. Its value names the method that asserts it."""
+    """A guarantee that only some stores give, such as fresh reads or linearizability.
+
+    The value of each member names the method with which a test asserts that guarantee.
+    """
 
     FRESH_READS = "expect_fresh_reads"
     FRESH_LISTINGS = "expect_fresh_listings"
@@ -42,8 +45,9 @@ class Promise(StrEnum):
 
     @classmethod
     def of_level(cls, level: str | None) -> Promise:
-        """Return the promise that transactions keep an isolation level; None means the current.
+        """Return the promise that stands for a transaction isolation level, given by its name.
 
+        None means the level at which the transactions ran.
         Raises UnknownCheckError for an unknown level.
         """
         if level is None:
@@ -74,7 +78,7 @@ class Risk(StrEnum):
 
 @dataclass(frozen=True, kw_only=True)
 class ReportContext:
-    """What is needed, besides a trial's history, to report on the trial's data checks."""
+    """The inputs for a report on a trial's data that its history lacks, such as the outcome."""
 
     zero: float
     """The time from which the times in the record count."""
@@ -88,7 +92,7 @@ class ReportContext:
 
 
 class DataFindings(ABC):
-    """The base class of checkers that judge one workload's data in each store that had it."""
+    """The base class for analysing a trial's history for lost or wrong data of one workload."""
 
     checker: ClassVar[str]
     """The checker's name, as it appears in a record's `decided_by`."""
@@ -104,17 +108,17 @@ class DataFindings(ABC):
     @property
     @abstractmethod
     def layouts(self) -> Sequence[StoreLayout]:
-        """A record for each store of how this checker's workload has used it."""
+        """A description of each store that this workload used, such as the nodes it wrote to."""
 
     @property
     def has_checked(self) -> bool:
-        """Whether the trial's history has any data for this checker to judge."""
+        """Whether the trial involved any of the kind of data that this class examines for loss."""
         return bool(self.layouts)
 
     @property
     @abstractmethod
     def harm(self) -> Sequence[str]:
-        """A line for each way in which acknowledged data is missing, changed or undone."""
+        """Failure messages about acknowledged writes that are missing, changed or undone."""
 
     @abstractmethod
     def find_risks_by_store(self) -> Iterable[tuple[StoreLayout, Risk]]:
@@ -125,9 +129,9 @@ class DataFindings(ABC):
         return [risk for _, risk in self.find_risks_by_store()]
 
     def summarize(self, risk: Risk) -> str:
-        """Return a clause for reports that summarizes one kind of harm to a workload's data.
+        """Return a custom summary of one kind of harm, such as lost writes, for a report.
 
-        Return an empty string unless the default wording would mislead.
+        Return an empty string to keep the default summary, which is right unless it would mislead.
         """
         return ""
 
@@ -136,22 +140,25 @@ class DataFindings(ABC):
         return ()
 
     def count_copies(self) -> int:
-        """Return the largest number of nodes on which the same workload data was compared."""
+        """Return on how many nodes the workload's data could be compared, to see damage spread.
+
+        With several stores, return the largest such number.
+        """
         return 0
 
     @property
     def doubt(self) -> str:
-        """Why finding no harm to the workload's data proves nothing, or an empty string."""
+        """Why the trial proves nothing even if the workload's data is intact, or "" if it does."""
         return ""
 
     @property
     @abstractmethod
     def unread(self) -> Sequence[Problem]:
-        """Problems that describe the workload's data which no node could return."""
+        """Descriptions of the workload's data that could not be read back from any node."""
 
     @property
     def late(self) -> Sequence[str]:
-        """Lines about the writes that an application has neither lost nor finished yet."""
+        """Messages about writes that an application accepted, but has not finished processing."""
         return ()
 
     @abstractmethod
@@ -159,13 +166,16 @@ class DataFindings(ABC):
         """Return a problem for each node that could be read before the fault, but not after."""
 
     def describe_unseen_returns(self) -> Iterable[str]:
-        """Describe the nodes that are unreadable after a fault, unless a probe shows them back."""
+        """Describe the nodes whose data cannot be read after a fault, and may all be lost.
+
+        A node is left out if a probe shows that it works again.
+        """
         return ()
 
     def describe_stalls(self) -> Iterable[str]:
-        """Describe how the workload's requests failed while a node refused a file with bit rot.
+        """Describe the workload's requests that failed after a node rejected a damaged file.
 
-        The node may refuse the file, but that does not excuse these failures.
+        A node may refuse to use a file with bit rot, but that does not excuse these failures.
         """
         return ()
 
@@ -179,7 +189,7 @@ class DataFindings(ABC):
 
     @abstractmethod
     def describe(self) -> tuple[Sequence[str], Sequence[str]]:
-        """Return two lists of lines on a workload's data: its problems, and what was checked."""
+        """Return two lists for a report: the harm to a workload's data, and what was checked."""
 
     @abstractmethod
     def find_gaps(self) -> Mapping[str, str]:
@@ -194,9 +204,9 @@ class DataFindings(ABC):
         """Raise TrialFailed if a store broke a promise, and InvalidTrial if that is unknown."""
 
     def needs_longer_fault(self) -> bool:
-        """Return whether the faults must last longer for a verdict on the store's promises."""
+        """Return whether the faults must go on so that enough requests test a store's promises."""
         return False
 
     @abstractmethod
     def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
-        """Return a report's record of a trial's data, with this workload's results added."""
+        """Return the data section of a trial's report, with the results of this workload added."""

@@ -1,4 +1,4 @@
-"""The findings about a backup, beyond those of the ledger and of the user's own data.
+"""Whether a restored backup works, apart from the checks for lost writes and lost user data.
 
 If none of straybit's writes is back, the script may save only the user's tables. But that looks
 just like the restore of an older backup, or like a first start that creates those tables again.
@@ -36,13 +36,13 @@ _ADD_DATA = "let the test add some data before the trial, with cluster.exec(SERV
 
 
 class RestoreFindings(DataFindings):
-    """The checker's results on what data came back when a trial restored a backup."""
+    """Finds out which data came back, and which did not, when a trial restored a backup."""
 
     checker = "restore"
 
     @cached_property
     def restores(self) -> list[Restore]:
-        """The analysis of the restored writes for each store that was restored from a backup."""
+        """For each store that was restored from a backup, which writes came back and which not."""
         return find_restores(self.history)
 
     @property
@@ -53,15 +53,15 @@ class RestoreFindings(DataFindings):
     @property
     @override
     def has_checked(self) -> bool:
-        """Whether the trial restored any backup, even of an application without a workload."""
+        """Whether the trial restored a backup, whether or not straybit had written data to it."""
         return self.history.has_restore
 
     @property
     def _of_stores(self) -> list[Restore]:
-        """The analysis of the restored backup for each store that straybit wrote to directly.
+        """Which writes came back from a backup, for each store that straybit wrote to directly.
 
-        Writes through an application are left out, because the checker of acknowledged writes
-        requires them to be back, whatever else was restored.
+        Writes through an application are left out.
+        `WriteOnceFindings` requires all of those to be back, whatever else was restored.
         """
         return [one for one in self.restores if not one.log.layout.is_application]
 
@@ -121,7 +121,7 @@ class RestoreFindings(DataFindings):
 
     @property
     def _has_brought_own_data(self) -> bool:
-        """Whether a restored backup brought back user data that a first start would not create."""
+        """Whether a restore brought back user data beyond what a fresh installation creates."""
         changes = (change for check in self.history.own_data for change in check.changes)
         restored = (one for one in changes if one.was_restored or not one.was_seeded)
         return any(change.kept for change in restored)

@@ -54,7 +54,7 @@ class _Checked(NamedTuple):
 
 
 class TransactionFindings(DataFindings):
-    """The checker's results on whether transactions kept to their isolation level."""
+    """Finds out whether a store's transactions kept to their isolation level during a trial."""
 
     checker = "transactions"
     workload = "transactions"
@@ -68,10 +68,10 @@ class TransactionFindings(DataFindings):
 
     @property
     def _stores(self) -> list[_Checked]:
-        """The result of checking the transactions of each store for isolation anomalies.
+        """The isolation anomalies that were found in the transactions of each store.
 
-        The result is cached. That is safe even during a trial, since the history gets a new log
-        object whenever its requests are fetched.
+        The result is cached by the identity of the request log.
+        That is safe even during a trial, since fetching new requests replaces that log object.
         """
         history = self.history
         return _check_stores(FinishedLog(history.ended or 0.0, history.log, self.layouts))
@@ -148,7 +148,7 @@ class TransactionFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return no unreadable nodes for transactions; the default workload reports those."""
+        """Return an empty list: unreadable nodes are reported by the default workload instead."""
         return []
 
     @override

@@ -29,7 +29,7 @@ MAX_FAULTS = 3
 
 
 def check_hot_keys(history: TrialHistory, outcome: Outcome | None, *, zero: float) -> HotKeyCheck:
-    """Return the report's record of a trial's mixed workload: counts, verdicts and examples.
+    """Summarize a trial's hot keys for its report: counts, verdicts on promises, and examples.
 
     `outcome` is None if the trial was not judged.
     """
@@ -70,9 +70,10 @@ def _withhold(promise: PromiseFindings, outcome: Outcome | None) -> PromiseFindi
 def _examples(
     history: TrialHistory, stores: Sequence[KeyFindings], promises: Sequence[PromiseFindings]
 ) -> Iterator[KeyViolation]:
-    """Yield, for a report, each example of contradictory operations on a hot key, once.
+    """Yield the examples of inconsistent reads and writes of hot keys that a report shows.
 
-    These are the examples that the verdicts quote. Those of harm come before broken promises.
+    These are the examples that the verdicts quote, each once.
+    Those of lost or wrong data come before those of broken promises.
     """
 
     def identity_of(violation: Violation) -> tuple[str, str]:

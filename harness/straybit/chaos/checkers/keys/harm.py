@@ -1,4 +1,4 @@
-"""Harm to the keys of the mixed workload, which no store may do.
+"""Find lost, invented or unstable values in hot keys. These are harm in any store.
 
 Theory of operation.
 
@@ -47,7 +47,7 @@ class Harm(StrEnum):
 
 @dataclass
 class KeyFindings:
-    """Which hot keys of one store are intact, harmed or unread, from the final reads so far."""
+    """Which hot keys of one store were found intact, harmed or unreadable after the recovery."""
 
     store: HotKeyLog
     harm: dict[Harm, list[Violation]] = field(default_factory=dict)
@@ -55,18 +55,18 @@ class KeyFindings:
     intact: int = 0
     expired: int = 0
     unread: list[str] = field(default_factory=list)
-    """The keys that no node has shown often enough."""
+    """The keys that could not be read often enough through any node to be verified."""
     errors: dict[str, str] = field(default_factory=dict)
-    """The last error of each node that has not shown every key."""
+    """The last error of each node through which some key could not be read."""
     stale: list[Violation] = field(default_factory=list)
     """The last answers of nodes that returned an outdated value."""
     pending: dict[str, list[str]] = field(default_factory=dict)
-    """The keys that each node has yet to show."""
+    """For each node, the keys that must still be read through it."""
     is_waiting: bool = False
     """Whether some key needs time to settle, so that more reads alone would not help."""
 
     def lagging(self, since: float) -> list[str]:
-        """Return the nodes whose last read of a hot key missed a write from before `since`."""
+        """Return the nodes that still serve a hot key's value that was replaced before `since`."""
         pairs = (stale.operations[:2] for stale in self.stale)
         return sorted({read.node for read, missed in pairs if missed.ended < since})
 
@@ -83,11 +83,12 @@ class KeyFindings:
         ]
 
     def _describe_late_reads(self, key: str) -> str:
-        """Return a clause that says how many of a hot key's last reads were wrong, or "".
+        """Say how many of a hot key's final reads were wrong, for a failure message.
 
-        Only the reads after the replicas' time to catch up count.
-        The clause is only for a mix of right and wrong reads. A single example would then suggest
-        that a write is gone, although only some replicas lack it.
+        Only the reads count that came after the time limit for replicas to catch up.
+        Return an empty string unless some were right and some wrong.
+        In that case, a single example would suggest that a write is gone, although only some
+        replicas lack it.
         """
         log = self.store.keys[key]
         overdue_from = self.store.layout.overdue_from or math.inf
@@ -137,7 +138,7 @@ def describe_intact(stores: Sequence[KeyFindings]) -> str:
 
 
 def reads_in_a_row(layout: StoreLayout) -> int:
-    """Return how many times in a row the final check reads a hot key through each node."""
+    """Return how often each node must be asked for a hot key to verify it after the recovery."""
     return max(MIN_READS, layout.server_count, math.ceil(MIN_READS_IN_ALL / len(layout.readers)))
 
 
@@ -153,7 +154,7 @@ def check_keys(store: HotKeyLog) -> KeyFindings:
 
 
 class _KeyAudit:
-    """Judges one hot key by what each node returned for it after its last write."""
+    """Decides whether a hot key is intact, from the values that nodes returned after recovery."""
 
     def __init__(self, log: KeyLog, layout: StoreLayout) -> None:
         self._log = log
@@ -218,9 +219,9 @@ class _KeyAudit:
         return None
 
     def _find_return(self) -> tuple[Operation, ...]:
-        """Return three reads that show a key's value disappearing and coming back, if any do.
+        """Return three reads in which a hot key's value vanishes and then reappears, or none.
 
-        Only the reads count that came after the replicas' time to catch up.
+        Only the reads count that came after the time limit for replicas to catch up.
         """
         may_vanish_again = any(
             isinstance(write.request, Delete) and write.status is Status.UNKNOWN

@@ -1,4 +1,4 @@
-"""Search for an order of one key's operations in which each of them has the result that it had.
+"""Search for a sequential order of one key's operations that explains all their results.
 
 Theory of operation.
 
@@ -40,7 +40,7 @@ class SearchLimitError(Exception):
 
 class _Special(Enum):
     ANY = auto()
-    """The value that an unconditional write expects."""
+    """A stand-in for the expected value of an unconditional write, which accepts any."""
     UNSEEN = auto()
     """A stand-in for any value that no operation has read or expected."""
 
@@ -54,9 +54,9 @@ class _Write(NamedTuple):
 
 
 class _Check(NamedTuple):
-    """What a read or a failed conditional write implies about a key's value at that time.
+    """A constraint on a key's value, which a read or a failed conditional write has revealed.
 
-    The key had this `value`, or any other one if `is_equal` is false.
+    At that moment, the key had this `value`, or any other one if `is_equal` is false.
     """
 
     value: _Value
@@ -140,7 +140,10 @@ class _Search:
         self._spare_count += 1
 
     def begin(self, effect: _Write | _Check, *, ends: int) -> int:
-        """Add a starting operation to the linearizability search, and return its bit mask."""
+        """Tell the search for a linearizable order that a read or write has begun.
+
+        Return the bit that stands for that operation in the search's bit sets.
+        """
         bit = _lowest_bit(~self._running)
         self._running |= bit
         if isinstance(effect, _Write):

@@ -20,7 +20,7 @@ from straybit.chaos.history.records import TrialHistory
 
 
 class KeyLog:
-    """All writes of one key, and the reads and listings that were answered."""
+    """The recorded history of one hot key: its writes, its reads, and the listings of keys."""
 
     def __init__(self, key: str, *, expires_at: float = math.inf) -> None:
         self.key = key
@@ -48,7 +48,7 @@ class KeyLog:
             self.listings.append(operation)
 
     def value_seen(self, operation: Operation) -> str | None:
-        """Return the value of this key that a read, a listing or a compare-and-set has seen."""
+        """Return the value that a read, a listing or a compare-and-set found under one hot key."""
         if isinstance(operation.request, PutIf):
             return operation.request.expected
         return operation.result if operation.listed is None else operation.listed.get(self.key)

@@ -44,7 +44,7 @@ _LISTINGS: _Reads = attrgetter("listings")
 class PromiseFindings:
     """The verdict on whether a store kept one promise, such as fresh reads.
 
-    `reason` continues the verdict's sentence, as `in 212 reads` does after `held`.
+    `reason` is the text after the verdict, such as `in 212 reads` in `held in 212 reads`.
     """
 
     name: str
@@ -176,15 +176,16 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.BROKEN, reason, (example, *others))
 
     def has_same_clients(self, store: StoreLog) -> bool:
-        """Return whether the default and the mixed workload read a store in the same way."""
+        """Return whether a store's write-once keys and hot keys are read by the same clients."""
         names = {hot.layout.name for hot in self.stores}
         return store.layout.name in names and not store.layout.reads_own_copies
 
     def broken_by_new_key(self) -> PromiseFindings | None:
-        """Return the verdict `broken` if the default workload had a stale read, or else None.
+        """Return a verdict that the promise is broken if a read missed a newly written key.
 
-        Such a read counts against a store's promise only if it went through the same clients as the
-        mixed workload's reads.
+        Such keys belong to the default workload.
+        A read counts only if it went through the same clients as the reads of hot keys.
+        Return None if there is no such read.
         """
         for store in store_logs(self._history):
             if self.has_same_clients(store) and (stale := stale_reads(store)):

@@ -15,10 +15,10 @@ MAX_DECIMALS = 4
 
 @dataclass(frozen=True)
 class Violation:
-    """A few operations on one key that contradict each other, such as a stale read.
+    """Evidence that a store was inconsistent: a few contradictory reads and writes of one key.
 
     `template` is the format string that describes them.
-    It refers to each by its position, and to the attributes of its `Phrases`.
+    It refers to each operation by its position, and to the attributes of its `Phrases`.
     """
 
     log: KeyLog
@@ -42,7 +42,7 @@ class Violation:
 
 @dataclass(frozen=True)
 class Phrases:
-    """The phrases that describe one read or write in a message about a key's wrong value."""
+    """Pieces of text that describe one read or write of a key, for use in failure messages."""
 
     log: KeyLog
     operation: Operation
@@ -93,7 +93,10 @@ def _decimals_to_tell_apart(times: set[float]) -> int:
 
 
 def explain_read(log: KeyLog, read: Operation) -> Violation:
-    """Return the operations that prove a read, listing or conditional write saw a wrong value."""
+    """Return the few operations on a key which prove that a read of it got a wrong value.
+
+    The read may also be a listing of keys or a conditional write.
+    """
     value = log.value_seen(read)
     earlier = [write for write in log.writes if write.invoked < read.completed]
     attempts = [write for write in earlier if value_written(write) == value]

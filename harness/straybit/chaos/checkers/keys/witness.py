@@ -1,4 +1,4 @@
-"""Reduce a key that is not linearizable to the operations that prove it.
+"""Reduce a key's history that is not linearizable to the few operations that prove this.
 
 Without a write, right reads would look wrong. So a write is never dropped, but loses its answer and
 its condition, which only allows more orders. What cannot be weakened in this way is the proof.

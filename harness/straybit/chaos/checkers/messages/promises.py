@@ -72,9 +72,10 @@ def _find_duplicates(topic: TopicFindings) -> Iterator[str]:
 
 
 def _find_inversions(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for each message that a broker has stored out of order.
+    """Describe each message that a broker has stored in another order than it was sent.
 
-    Each replica's log is judged alone, and a duplicated message by its first offset.
+    Each replica of the topic is judged separately.
+    For a duplicated message, its first offset counts.
     """
     by_producer = defaultdict(list)
     for send in topic.sends:
@@ -89,7 +90,7 @@ def _find_inversions(topic: TopicFindings) -> Iterator[str]:
 
 
 def _overtakers(sends: Sequence[Operation], places: dict[str, Place]) -> Iterator[tuple[str, str]]:
-    """Yield the key and a description of each message stored ahead of one sent earlier.
+    """Yield each message that a broker stored before one sent earlier, as (key, description).
 
     One send counts as earlier only if it was acknowledged before the other began.
     """

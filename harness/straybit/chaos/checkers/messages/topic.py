@@ -68,9 +68,9 @@ class TopicFindings:
 
     @property
     def bypassed(self) -> dict[str, set[str]]:
-        """For each broker node, the messages whose copy there may be flipped, and was never read.
+        """For each broker node, the messages that a flip may have corrupted there unnoticed.
 
-        Only other nodes delivered those messages to the consumers.
+        The consumers got those messages only from other nodes, so this node's copy was never read.
         """
         by_node = {}
         for node, keys in self.layout.flipped.items():
@@ -87,7 +87,7 @@ class TopicFindings:
 
     @cached_property
     def _readings(self) -> dict[str, list[Operation]]:
-        """For each node, the pages of the broker's log from the last read after the recovery."""
+        """For each broker node, the requests with which its topic was last read after recovery."""
         by_node: dict[str, list[Operation]] = {}
         for page in self._in_audit(self.pages):
             if page.node not in by_node or by_node[page.node][0].request != page.request:
@@ -115,12 +115,15 @@ class TopicFindings:
 
     @property
     def backlog(self) -> Operation | None:
-        """The last request after the recovery that asked the broker whether messages are left."""
+        """The last query after the recovery for whether the broker has undelivered messages."""
         return next(reversed(self._in_audit(self._questions)), None)
 
     @cached_property
     def sightings(self) -> dict[LoggedMessage, Operation]:
-        """For each message and offset, the first send, delivery or read that showed it."""
+        """For each message of a topic, the request in which it was first seen at a given offset.
+
+        That request is a send, a delivery to a consumer, or a read of the topic.
+        """
         first: dict[LoggedMessage, Operation] = {}
         for operation in (*self.sends, *self.deliveries, *self.pages):
             for message in operation.messages:
@@ -128,7 +131,10 @@ class TopicFindings:
         return first
 
     def placed(self) -> Iterator[tuple[Place, LoggedMessage]]:
-        """Yield each sent message seen in the broker's log, with its partition and offset."""
+        """Yield the partition and offset at which a broker stored each of straybit's messages.
+
+        Each item is a pair of that position and the message.
+        """
         for message in self.sightings:
             if message.offset is not None and message.key in self.sent:
                 yield (message.partition, message.offset), message
@@ -147,7 +153,7 @@ class TopicFindings:
 
     @cached_property
     def conflicts(self) -> dict[Place, tuple[LoggedMessage, LoggedMessage]]:
-        """For each offset of a topic that has held different messages, two of those messages."""
+        """The offsets at which a broker has shown two different messages, each with those two."""
         first: dict[Place, LoggedMessage] = {}
         conflicts = {}
         for place, message in self.placed():
@@ -157,7 +163,7 @@ class TopicFindings:
 
     @cached_property
     def changed(self) -> set[str]:
-        """The keys of the messages that the broker replaced with a value that nobody sent.
+        """The ids of the messages whose content the broker replaced with one that nobody sent.
 
         They do not also count as missing.
         """
@@ -199,7 +205,7 @@ class TopicFindings:
 
     @property
     def dropped(self) -> set[str]:
-        """The keys of the messages that no consumer got, if the broker says that none are left."""
+        """The ids of the messages that a broker dropped: undelivered, although it has none left."""
         is_drained = self.backlog is not None and self.backlog.is_end
         return self.undelivered - self.delivered if is_drained else set()
 
@@ -210,7 +216,7 @@ class TopicFindings:
 
     @property
     def intact(self) -> set[str]:
-        """The keys of acknowledged messages that were delivered, and that no replica has lost."""
+        """The ids of the acknowledged messages that reached a consumer, and no replica has lost."""
         if not (self.copies or self.layout.is_queue):
             return set()
         return (self.owed.keys() & self.delivered) - self.lost
@@ -224,10 +230,10 @@ class TopicFindings:
         return sorted(nodes)
 
     def may_catch_up(self, node: str) -> bool:
-        """Return whether a replica of a broker's log may still get the messages that it lacks.
+        """Return whether a broker node that lacks messages may still get them by replication.
 
-        That is ruled out once the replica has later messages, provided that no other replica has
-        the missing ones either, or that replicas only ever append.
+        It cannot once it has later messages, if either no other node has the missing ones, or
+        replicas only ever append.
         """
         latest: dict[int, int] = defaultdict(int)
         for message in self.copies[node]:

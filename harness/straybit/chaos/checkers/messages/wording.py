@@ -23,7 +23,7 @@ def describe_place(place: Place) -> str:
 
 
 def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
-    """Yield a line for each way in which a broker has lost, changed or invented messages."""
+    """Yield failure text about the messages that a broker has lost, changed or invented."""
 
     def origin(keys: Collection[str]) -> str:
         """Describe where and when a broker's lost messages were sent, and name one of them.
@@ -60,14 +60,17 @@ def describe_harm(topic: TopicFindings, fault_at: float) -> Iterator[str]:
 
 
 def describe_unread(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for the messages that may still exist, but could not be read."""
+    """Yield failure text about a broker's messages that could not be read, but may still exist."""
     yield from describe_stuck_consumers(topic)
     if topic.unreadable and not topic.copies:
         yield f"the log cannot be read to its end: {next(iter(topic.unreadable.values()))}"
 
 
 def describe_stuck_consumers(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line if the consumers lack messages that are not known to be lost."""
+    """Yield failure text if a broker's consumers did not resume receiving after a fault.
+
+    That is so if they lack messages which the broker is not known to have lost.
+    """
     if topic.undelivered and not topic.dropped:
         line = f"the consumers did not resume: they lack {_share(topic, topic.undelivered)}"
         if topic.backlog and topic.backlog.is_ok:
@@ -80,7 +83,7 @@ def describe_stuck_consumers(topic: TopicFindings) -> Iterator[str]:
 
 
 def describe_bypassed(topic: TopicFindings) -> Iterator[str]:
-    """Yield a line for each broker node that may hold a flipped message that nobody read."""
+    """Describe each broker node whose copy of a possibly corrupted message was never read."""
     for node, keys in topic.bypassed.items():
         yield (
             f"the replica on {node} was not checked: other nodes delivered "

@@ -11,7 +11,7 @@ from straybit.chaos.history.operations import Operation
 
 
 class Anomaly(Enum):
-    """A violation of transaction isolation.
+    """A kind of violation of transaction isolation, such as a dirty read or a lost update.
 
     Each has a usual name, a formal name, and the weakest guarantee that rules it out.
     """
@@ -41,7 +41,7 @@ class Anomaly(Enum):
 
 
 class Link(IntEnum):
-    """The kind of dependency by which one transaction must come before another.
+    """The kind of dependency between two transactions, such as one reading the other's write.
 
     If two transactions have several kinds, the one with the lowest number counts.
     """
@@ -55,7 +55,7 @@ class Link(IntEnum):
 
 
 class Dependency(NamedTuple):
-    """Why one transaction must precede another, and the key of the stored list that shows it."""
+    """A dependency that orders two transactions: its kind, and the key that both accessed."""
 
     link: Link
     key: int
@@ -63,11 +63,11 @@ class Dependency(NamedTuple):
 
 @dataclass(frozen=True)
 class Case:
-    """An example of an isolation anomaly, with the transactions that prove it.
+    """An example of an isolation anomaly, with the database transactions that prove it.
 
-    If they form a cycle, `cycle` has the dependency by which each comes before the next, and the
-    last before the first. Otherwise, the first has read the stored list `key`, and `value` is the
-    element in question.
+    If they form a cycle, `cycle` has the dependency from each transaction to the next.
+    Otherwise, the first transaction has read the list that is stored under `key`, and `value` is
+    the element that shows the anomaly.
     """
 
     anomaly: Anomaly

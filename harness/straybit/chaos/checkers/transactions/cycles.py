@@ -27,9 +27,10 @@ MAX_VISITS = 60
 
 @dataclass(frozen=True)
 class _Shape:
-    """A kind of cycle in the graph of dependencies between transactions.
+    """A pattern of edges to search for in the graph of dependencies between transactions.
 
-    It has one edge of the kind `start`, and no other edge of a kind above `highest`.
+    A cycle matches if it has one edge of the kind `start`, and no other edge of a kind above
+    `highest`.
     """
 
     start: Link
@@ -85,8 +86,9 @@ def _find_examples(graph: Graph, shape: _Shape, among: Collection[int]) -> Itera
 
 
 def _first_steps(graph: Graph, shape: _Shape, states: set[int]) -> Iterator[tuple[int, int]]:
-    """Yield the graph edges at which the search for a given kind of dependency cycle starts.
+    """Yield the edges from which to search for a cycle of dependencies between transactions.
 
+    They have the kind with which `shape` starts.
     They lie inside one strongly connected component, so each is part of some cycle.
     """
     for first in sorted(states):
@@ -124,9 +126,10 @@ def _find_path(
 
 
 def _without_repeats(graph: Graph, walk: list[int]) -> list[int]:
-    """Reduce a closed walk in the dependency graph to a cycle with no transaction twice.
+    """Shorten a cycle of dependencies between transactions until no transaction occurs twice.
 
-    A walk that visits one twice consists of two cycles, and one of them is of the walk's kind.
+    A cycle that visits a transaction twice consists of two shorter ones, and one of those proves
+    the same anomaly.
     """
     positions: dict[int, int] = {}
     for index, transaction in enumerate(walk):

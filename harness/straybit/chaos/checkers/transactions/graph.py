@@ -11,7 +11,7 @@ from straybit.chaos.checkers.transactions.lists import Lists, Values
 from straybit.chaos.history.operations import Operation
 
 Graph = dict[int, dict[int, Dependency]]
-"""For each transaction, the ones that must follow it. A transaction's id is its first event."""
+"""For each transaction, the ones that must follow it. Its id is its first event's number."""
 
 
 class GraphBuilder:
@@ -40,9 +40,11 @@ class GraphBuilder:
         return self.graph
 
     def _link(self, earlier: Operation, later: Operation, link: Link, key: int) -> None:
-        """Record that one transaction must precede another, unless the store lost either.
+        """Add an edge to the dependency graph, saying that one transaction precedes another.
 
-        A lost transaction is reported as an anomaly of its own, and has no place in any order.
+        Do nothing if the store has lost either transaction.
+        That loss is reported as an anomaly of its own, and the transaction has no place in any
+        order.
         """
         if earlier is later or earlier.invoked in self._lost or later.invoked in self._lost:
             return
@@ -60,10 +62,10 @@ class GraphBuilder:
             self._link(writers[order[-1]], writer, Link.WRITE_WRITE, key)
 
     def _add_reads(self, transaction: Operation) -> None:
-        """Add the dependencies that a transaction's reads reveal to the dependency graph.
+        """Add edges to the dependency graph for the values that one transaction has read.
 
-        A read after the transaction's own append only repeats the order of the writes, and is
-        skipped.
+        A read of a list to which the transaction has already appended is skipped, since it only
+        repeats the order of the writes.
         """
         results = iter(transaction.lists)
         first_appends: dict[int, int] = {}
@@ -83,8 +85,9 @@ class GraphBuilder:
             self._add_unseen(transaction, key, len(values), first_appends.get(key))
 
     def _is_version(self, key: int, values: Values) -> bool:
-        """Return whether a transaction read a stored list in a state that had been committed.
+        """Return whether the values that a transaction read are a committed version of a list.
 
+        The list is the one that is stored under `key`.
         Any other read is reported as an anomaly of that list.
         """
         is_in_order = self._orders.get(key, ())[: len(values)] == values

@@ -21,9 +21,9 @@ class ListRead(NamedTuple):
 
 
 class Lists:
-    """The lists in a store that a workload's transactions read and append to.
+    """The recorded history of the lists that test transactions read and append to in a store.
 
-    The reads that check those lists after the recovery are called the *last* reads, and do not
+    The reads that verify those lists after the recovery are called the *last* reads, and do not
     count as transactions.
     """
 
@@ -44,7 +44,10 @@ class Lists:
 
     @cached_property
     def lacking(self) -> dict[str, list[tuple[int, int]]]:
-        """For each node, the committed appends that its final read lacked, as (list key, value)."""
+        """The values that committed transactions appended to lists, but a node lacked in the end.
+
+        Each node maps to pairs of a list's key and a missing value.
+        """
         shown_at: dict[int, int] = {}
         for key, by_node in self.last_reads.items():
             for audit, values in by_node.values():
@@ -129,7 +132,7 @@ class Lists:
                 yield Case(Anomaly.INTERMEDIATE_READ, readers, key=key, value=values[-1])
 
     def is_intermediate(self, key: int, values: Values) -> bool:
-        """Return whether a read saw a list between two appends of one transaction."""
+        """Return whether a read of a stored list saw only some of one transaction's appends."""
         writer = self.writers[key].get(values[-1]) if values else None
         if writer is None:
             return False
