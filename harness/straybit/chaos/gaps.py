@@ -71,8 +71,8 @@ class DefectError(TrialFailed):
 def find_unread(history: TrialHistory) -> Iterator[Gap]:
     """Yield a gap for each part of the user's data that a trial could not check for loss.
 
-    Yield none if the system has not recovered, or the test has left a node down, since that is
-    reported separately.
+    Yield none if the system has not recovered, or the test has left a node down,
+    since that is reported separately.
     """
     if history.away or (history.probes and history.probes[-1].problems):
         return

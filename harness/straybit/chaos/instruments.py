@@ -193,8 +193,8 @@ class InstrumentedSystem(System):
     def trace_writes(self, history: TrialHistory) -> WriteTrace:
         """Find out where a failed trial's writes are stored now, to help explain their loss.
 
-        Call this before any experiment that looks for the failure's cause, since that may move
-        them.
+        Call this before any experiment that looks for the failure's cause,
+        since that may move them.
         """
         return WriteTrace()
 

@@ -156,7 +156,7 @@ class Maintenance:
     """
 
     def describe_stop(self, node: str) -> str:
-        """Return a remark for the report if a node had to be killed as it did not stop; or ""."""
+        """Return a remark for the report if a node was killed for not stopping in time; or ""."""
         return ""
 
     def examine_stop(self, node: str) -> Examiner | None:

@@ -65,8 +65,8 @@ class UnjudgedFaults:
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:
         """Return the reference data with which the system's data is compared after a recovery.
 
-        That is its current data if it `is_undamaged` and all services answer, since the test may
-        have stored more.
+        That is its current data if it `is_undamaged` and all services answer,
+        since the test may have stored more.
         Otherwise, it is the data from the start of the test, if that was recorded.
         """
         if self.first_state is None:

@@ -68,8 +68,8 @@ def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
 def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
     """Return how long the nodes that a fault spared needed to accept writes again.
 
-    If they were in time, also time the writes through each of the user's proxies, and return the
-    worst result.
+    If they were in time, also time the writes through each of the user's proxies,
+    and return the worst result.
     Only the writes that had ended by `until` count.
     """
     direct = _through_any(history, store, spared_nodes(history, store), until=until)

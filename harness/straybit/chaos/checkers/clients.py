@@ -78,8 +78,8 @@ def driven_answers(history: TrialHistory) -> list[Answer]:
 def check_clients(history: TrialHistory) -> ClientFindings:
     """Group the system's replies to clients in a trial by the damage that they reveal.
 
-    Damage that an earlier trial found is ignored, unless this trial has sent a request for the same
-    object or URL.
+    Damage that an earlier trial found is ignored,
+    unless this trial has sent a request for the same object or URL.
     """
     driven = driven_answers(history)
     used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))

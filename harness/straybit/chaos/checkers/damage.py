@@ -35,8 +35,8 @@ def check_damage(history: TrialHistory) -> Spread:
 def excused_span(history: TrialHistory) -> tuple[float, float]:
     """Return the time span of a trial in which temporary changes of a node's state are harmless.
 
-    Nodes rightly report a peer differently while it is down, so the span begins with the trial's
-    first disruptive fault.
+    Nodes rightly report a peer differently while it is down,
+    so the span begins with the trial's first disruptive fault.
     It ends when a fault first corrupts a message.
     """
     if history.is_repair:

@@ -116,9 +116,9 @@ def keeps_exiting(history: TrialHistory) -> bool:
 
 
 def blameless(history: TrialHistory) -> set[str]:
-    """Return the callers that are not to blame for a failed recovery, as they wait for another.
+    """Return the callers that are not to blame for a failed recovery.
 
-    The service that they wait for may be a store or a caller.
+    They cannot be expected to work yet, since a store or another service is still down.
     """
     return set(history.dependents) - {find_failed_dependent(history, Risk.NO_RECOVERY)}
 

@@ -182,8 +182,8 @@ class TrialFindings:
         """The services that count as hung after the fault.
 
         Those are the services that no longer answer when asked for their data.
-        If there are none, but the system keeps failing its probes, they are the services that the
-        faults hit.
+        If there are none, but the system keeps failing its probes,
+        they are the services that the faults hit.
         """
         if not self.unresponsive and (self._has_never_answered or self._aftershock_problems):
             return tuple(sorted(receivers_of(self.history)))
@@ -251,8 +251,8 @@ class TrialFindings:
     def stays_broken(self) -> bool:
         """Whether the system failed to recover, although the test had left no service stopped.
 
-        A node that refuses to use a damaged file does not count, as long as the workload's requests
-        still succeed.
+        A node that refuses to use a damaged file does not count,
+        as long as the workload's requests still succeed.
         """
         if any(rot.refusal for rot in self.rots) and not self._stalls:
             return False

@@ -59,8 +59,8 @@ def find_handovers(history: TrialHistory, survey: StoreSurvey) -> list[Handover]
 def _amid(writes: Sequence[Operation], others: Sequence[Operation]) -> Iterator[float]:
     """Yield the times at which two nodes both accepted writes, as if both were leaders.
 
-    Those are the start and end of each write to the first node that fell between two writes to the
-    second.
+    Those are the start and end of each write to the first node that fell
+    between two writes to the second.
     """
     starts = [other.began for other in others]
     ends = sorted(other.ended for other in others)

@@ -98,8 +98,8 @@ class ObjectFindings:
     def answers(self) -> list[ClientAnswer]:
         """The replies to a trial's S3 requests, each marked as right, wrong or failed.
 
-        They cover the requests during the faults, and the reads that verified the objects
-        afterwards.
+        They cover the requests during the faults,
+        and the reads that verified the objects afterwards.
         """
         answers = []
         for judged in self._judged:

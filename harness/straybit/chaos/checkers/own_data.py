@@ -241,8 +241,8 @@ class _Rules:
         """Return the harm to a table or other dataset that a restored backup left incomplete.
 
         Items with wrong values count, too.
-        An item is compared only if it was the same before the backup and just before the data was
-        erased.
+        An item is compared only if it was the same before the backup and just
+        before the data was erased.
         """
         change = self.change
         if not change.has_loss:
@@ -315,8 +315,8 @@ class _Rules:
         """Whether a wiped table seems to have been refilled by a service at its start.
 
         The sign is that it is as large as before.
-        That does not count for an emptied table that had only been seen to grow, since users have
-        refilled that one.
+        That does not count for an emptied table that had only been seen to grow,
+        since users have refilled that one.
         """
         change = self.change
         has_as_many = (change.size_after or 0) >= change.held

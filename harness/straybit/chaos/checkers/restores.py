@@ -84,8 +84,8 @@ class Restore:
     def age_s(self) -> float:
         """How many seconds older a backup's data is than the moment the backup began, or 0.
 
-        That is the age of the oldest write that was acknowledged by then, and is missing after the
-        restore.
+        That is the age of the oldest write that was acknowledged by then,
+        and is missing after the restore.
         """
         owed = (write for write in self.missing if write.completed < self.backup.first_event)
         return max((self.backup.began - write.ended for write in owed), default=0.0)

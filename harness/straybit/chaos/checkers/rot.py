@@ -92,8 +92,8 @@ class RotFindings:
     def detections(self) -> tuple[Detection, ...]:
         """The evidence that bit rot in a file was detected: each check's first error per node.
 
-        If no check reported one, but a read made the node repair the file, that repair counts as
-        the detection.
+        If no check reported one, but a read made the node repair the file,
+        that repair counts as the detection.
         """
         first: dict[tuple[str, str], Detection] = {}
         for detection in (*self._logged(), *self._rejected()):

@@ -48,9 +48,9 @@ def judge_update(check: OwnDataCheck) -> Iterator[UpdateLoss]:
 
 
 def list_accepted(check: OwnDataCheck) -> list[ColumnLoss]:
-    """Return the columns in which a new version of the application lost values, if accepted.
+    """Return the losses of column values that the user allows a new application version to cause.
 
-    The user accepts such a loss by naming it in the description.
+    The user accepts such a loss by naming its table or column in the description.
     """
     if (update := check.update) is None:
         return []

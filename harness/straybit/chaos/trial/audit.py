@@ -111,8 +111,8 @@ def audit_data(observer: Observer, *, since: float, budget_s: float, probing: De
 def _await_survivors(observer: Observer, workloads: Iterable[Workload], deadline: Deadline) -> None:
     """Wait until a store's remaining nodes serve requests, after bit rot has taken one down.
 
-    The probes of the recovery do not wait for that, because a node that refuses a damaged file
-    never recovers.
+    The probes of the recovery do not wait for that,
+    because a node that refuses a damaged file never recovers.
     """
     down = {rot.receipt.node for rot in observer.history.rot if rot.is_down}
     checks = [workload.watch_survivors(down) for workload in SurvivorWatcher.among(workloads)]

@@ -40,8 +40,8 @@ class DeadNodeWatch:
         """Return the nodes that have exited and will not come back, so that recovery is hopeless.
 
         Callers that only lack another service are left out.
-        So is a node that exited before a test's own repair ended, since that repair may have
-        started it.
+        So is a node that exited before a test's own repair ended,
+        since that repair may have started it.
         """
         history = self._history
         since = history.recovery.ended if history.is_repair and history.recovery else -math.inf

@@ -82,8 +82,8 @@ class _Plain(InstrumentedSystem):
 class Guard(InstrumentedSystem):
     """A wrapper that puts time limits on calls to a user's `System`, and validates the results.
 
-    It serves one trial at a time, because the system's `notices` returns each error report only
-    once.
+    It serves one trial at a time,
+    because the system's `notices` returns each error report only once.
     It must override every member of the interface, or else it raises TypeError.
     """
 
@@ -381,9 +381,9 @@ class Guard(InstrumentedSystem):
             yield Problem.down(exit.service, "has exited")
 
     def _unless_crashed(self, call: Callable[[], T], fallback: T) -> T:
-        """Call a method of the user's system; return `fallback` if it fails as a service crashed.
+        """Call into the user's system; return `fallback` if that raises due to a service's crash.
 
-        Few users' clients can handle a crashed service.
+        The user's client code can rarely handle a crashed service.
         The crash is a result of the trial, and must not be reported as a bug in the user's code.
         """
         try:

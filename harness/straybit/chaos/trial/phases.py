@@ -531,8 +531,8 @@ class Phases:
 
         The search, and not the trial, decides what counts as a failure.
         The faults last while `hold` runs.
-        If `is_decided` then says that harm is proven, the trial waits only `grace_s` seconds for a
-        recovery.
+        If `is_decided` then says that harm is proven,
+        the trial waits only `grace_s` seconds for a recovery.
         Raises InvalidTrial if the system is not steady before the faults.
         """
         with self.phases():

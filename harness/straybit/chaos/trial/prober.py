@@ -271,8 +271,8 @@ class Prober:
     def _counts_passing_damage(self) -> bool:
         """Return whether a wrong value seen now counts as damage, even if it is later corrected.
 
-        If not, only the system's final data matters, and reading it now would just delay the
-        probes.
+        If not, only the system's final data matters,
+        and reading it now would just delay the probes.
         """
         excused_from, excused_until = excused_span(self._history)
         return not excused_from <= self._clock.now() < excused_until

@@ -41,8 +41,8 @@ class Repair:
     def timed(self, fault_ended: Callable[[], float | None] = lambda: None) -> Iterator[None]:
         """Time the recovery after the `with` block in which a test repairs the system.
 
-        The time counts from the start of the block, or from what `fault_ended` returns if that is
-        earlier.
+        The time counts from the start of the block,
+        or from what `fault_ended` returns if that is earlier.
         Raises TrialFailed for any harm, and if the system recovers too late or not at all.
         Raises InvalidTrial if nothing is wrong before the block, or if the time has no verdict.
         """

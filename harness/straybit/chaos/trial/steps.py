@@ -69,8 +69,8 @@ class TrialSteps:
     def stopped(self) -> set[str]:
         """The nodes that a trial's faults stop at the same time, or in a rolling restart.
 
-        Nodes that other scheduled faults stop do not count, since the store may fail over between
-        those faults.
+        Nodes that other scheduled faults stop do not count,
+        since the store may fail over between those faults.
         """
         faults = [one for one in self.faults if one.comes_last or one.takes_turns] + self.untimed
         stops = (fault for fault in faults if fault.halts and not self.damages_files)

@@ -484,7 +484,7 @@ class Trial(StoreTrial):
             self._check_outcome(self.record)
 
     def _check_or_defer(self, record: records.Trial) -> None:
-        """Compare a trial's outcome with the expected one, and fail at the test's end if need be.
+        """Check that a trial's outcome is as expected, but defer a failure to the test's end.
 
         Until then, the test can still declare that outcome with `expect_outcome`.
         If it has already named other outcomes, or there is no test, the failure is raised at once.

@@ -253,7 +253,7 @@ def replay_command(
     aftershock: bool = False,
     provoke: str = "",
 ) -> str:
-    """Return the shell command with which a user can repeat a trial's flips, or "" if none can."""
+    """Return the shell command that repeats a trial's flips, or "" if there is no such command."""
     if system.found_as:
         seed = seed_of(system.backend)
         return target_command(

@@ -209,8 +209,8 @@ class Workloads:
 
         They replace the running workloads, except in a storm, where those go on.
         The new workloads first store some initial data.
-        Raises EarlyLossError if a store loses some of that, and InvalidTrial if a store must not be
-        written.
+        Raises EarlyLossError if a store loses some of that,
+        and InvalidTrial if a store must not be written.
         With `has_update`, the user's data is not watched in the stores whose values an
         `UpdateWatch` compares.
         """

@@ -105,8 +105,8 @@ class MessageFindings(DataFindings):
     def _must_serve(self, topic: TopicFindings) -> bool:
         """Return whether a trial should require a broker to accept new messages after the fault.
 
-        It should if the broker's messages were read back, and bit rot does not keep all its nodes
-        down.
+        It should if the broker's messages were read back,
+        and bit rot does not keep all its nodes down.
         """
         down = {rot.receipt.node for rot in self.history.rot if rot.is_down}
         return bool(topic.layout.last_audit) and not down.issuperset(topic.layout.writers)

@@ -104,7 +104,7 @@ class OwnDataFindings(DataFindings):
 
     @override
     def find_unreadable(self) -> list[Problem]:
-        """Return an empty list: unreadable nodes are reported with the workload, not own data."""
+        """Return an empty list, since the workload's findings already list unreadable nodes."""
         return []
 
     @override

@@ -87,8 +87,8 @@ class KeyFindings:
 
         Only the reads count that came after the time limit for replicas to catch up.
         Return an empty string unless some were right and some wrong.
-        In that case, a single example would suggest that a write is gone, although only some
-        replicas lack it.
+        In that case, a single example would suggest that a write is gone,
+        although only some replicas lack it.
         """
         log = self.store.keys[key]
         overdue_from = self.store.layout.overdue_from or math.inf

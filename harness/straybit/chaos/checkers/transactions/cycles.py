@@ -29,8 +29,8 @@ MAX_VISITS = 60
 class _Shape:
     """A pattern of edges to search for in the graph of dependencies between transactions.
 
-    A cycle matches if it has one edge of the kind `start`, and no other edge of a kind above
-    `highest`.
+    A cycle matches if it has one edge of the kind `start`,
+    and no other edge of a kind above `highest`.
     """
 
     start: Link
@@ -128,8 +128,8 @@ def _find_path(
 def _without_repeats(graph: Graph, walk: list[int]) -> list[int]:
     """Shorten a cycle of dependencies between transactions until no transaction occurs twice.
 
-    A cycle that visits a transaction twice consists of two shorter ones, and one of those proves
-    the same anomaly.
+    A cycle that visits a transaction twice consists of two shorter ones,
+    and one of those proves the same anomaly.
     """
     positions: dict[int, int] = {}
     for index, transaction in enumerate(walk):

@@ -43,8 +43,8 @@ class GraphBuilder:
         """Add an edge to the dependency graph, saying that one transaction precedes another.
 
         Do nothing if the store has lost either transaction.
-        That loss is reported as an anomaly of its own, and the transaction has no place in any
-        order.
+        That loss is reported as an anomaly of its own,
+        and the transaction has no place in any order.
         """
         if earlier is later or earlier.invoked in self._lost or later.invoked in self._lost:
             return
