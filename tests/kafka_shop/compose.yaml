@@ -1,4 +1,4 @@
-# docs/applications/disrupt.md explains the variables.
+# README.md explains the variables.
 x-app: &app
   image: python:3.12-slim
   environment:
