@@ -159,6 +159,18 @@ def test_a_start_that_empties_a_folder_loses_data(now):
     assert harmed(EXPORTS, now, weeded=()) == set(EXPORTS)
 
 
+def test_a_session_that_straybit_has_begun_is_not_at_rest():
+    """Each request rewrites it. An older file counts, and so does one that nobody has rewritten."""
+    old, now = (
+        {"/data/a": OF_START, "/data/b": OLD},
+        {"/data/a": FileStatus(0, 202), "/data/b": OLD},
+    )
+    assert not harmed(old, now, earlier={"/data/b": OLD})
+    assert harmed(old, now) == {"/data/a"}
+    unsynced = now | {"/data/a": FileStatus(0, OF_START.written)}
+    assert harmed(old, unsynced, earlier={"/data/b": OLD}) == {"/data/a"}
+
+
 def test_a_compaction_removes_a_whole_block():
     """Its folder has a generated name, so the other blocks count as staying."""
     first, second = (f"/data/01HZX3V9K7Q2M4N6P8R0S2T4V{end}/chunks/1" for end in "AB")

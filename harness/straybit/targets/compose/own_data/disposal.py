@@ -163,6 +163,8 @@ class Disposal:
         if fate is FileFate.MISSING:
             return Ruling() if path in self.before.new else self._rule_on_missing(path, trace)
         census, new = self.before.census, self.after.files[path]
+        if path in self.before.new and new and new.written >= self.after.began:
+            return Ruling()  # it has never been at rest, like the session of straybit's own login
         is_of_each_start = census.files[path].written >= census.started
         if is_of_each_start and new and new.written >= self.after.started > self.after.began:
             return self._rule_on_rebuilt(path, trace)
