@@ -37,7 +37,7 @@ class Isolate:
     def bind(self, site: Site) -> NetworkCut:
         """Return the fault that partitions the cluster's network, for one trial.
 
-        Raises FlipIdError for an unknown name.
+        Raises FlipIdError if the cluster lacks something that it is to isolate.
         """
         return NetworkCut(self, site)
 

@@ -73,9 +73,9 @@ class InterruptedUpdate(ApplicationChange):
         self._update.stop()
 
     def start(self) -> str:
-        """Run `docker compose up` repeatedly, until its migration is no longer killed.
+        """Run `docker compose up` repeatedly, and kill its database migration at later points.
 
-        Return the error of that last `up`, or "".
+        The last `up` runs to its end. Return its error, or "".
         """
         with self._explaining():
             self._course = _Course(self._system, self._copy, self._update, self._servers)
