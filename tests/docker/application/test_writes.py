@@ -137,6 +137,15 @@ def test_a_synced_file_that_is_renamed_survives(start):
     passes(cluster, Reboot())
 
 
+def test_a_rename_that_only_the_next_write_syncs_loses_the_last_write(start):
+    """The reply is slow, so with writes at full speed, an acknowledged rename is always synced."""
+    source = ONE_FILE.replace('        sync("/data")\n', "    threading.Event().wait(0.1)\n")
+    services = with_files(source, syncs=True, target="/data/new")
+    message = failure_of(start(services, CHECKED | PAIR, volumes=["data"], budget_s=5), Reboot())
+    assert ": 1 of " in message
+    assert "web renames a new file to /data/notes, but does not sync the folder" in message
+
+
 def test_a_rename_without_a_sync_says_which_file_systems_forgive_it(start):
     """A maintainer could not repeat it otherwise."""
     services = with_files(ONE_FILE, syncs=False, target="/data/new")

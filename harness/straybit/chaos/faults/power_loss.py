@@ -67,7 +67,7 @@ class PowerCut(DiskEvent):
     def happen(self) -> None:
         disks = self.disks
         pattern = "|".join(digits_of(unique.run) for unique in self.written)
-        with self.workloads.hurrying() if self.workloads else nullcontext():
+        with self.workloads.exposing() if self.workloads else nullcontext():
             disks.halt()
         without_data = [
             node

@@ -114,15 +114,15 @@ class WorkloadSet:
                 stack.enter_context(workload.rushing())
             yield
 
-    def hurrying(self) -> AbstractContextManager[None]:
-        """Return a context manager in which each store is written to as fast as possible.
+    def exposing(self) -> AbstractContextManager[None]:
+        """Return a context manager in which each store has writes that a power failure can lose.
 
         Like the other background writes, these are awaited when the workloads stop.
         """
         self.start()
         assert self._pacer is not None
         self._hurried = self._hurried or self._pacer.lane(hurry.MAX_WRITERS)
-        return hurry.hurrying(self.unique_values(), self._hurried, self._clock)
+        return hurry.exposing(self.unique_values(), self._hurried, self._clock)
 
     def write_now(self) -> None:
         """Make the workloads write once through each node, and wait for the results."""

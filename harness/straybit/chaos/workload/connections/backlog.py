@@ -30,6 +30,10 @@ class Backlog:
     """The service in which a write waits for a worker, if that was seen."""
     find_held: Callable[[Collection[str]], Mapping[str, str]] = lambda _: {}
     """Returns the given keys that still wait in a store, each with a clause that says where."""
+    names_files: bool = False
+    """Whether each write only creates or renames files, and does so before its reply."""
+    is_paused: bool = field(default=False, init=False)
+    """Whether the workload's regular writes must wait."""
     _done_at: float = field(default=-math.inf, init=False)
     _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 

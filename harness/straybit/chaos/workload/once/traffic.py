@@ -83,7 +83,7 @@ class SteadyKeys:
         if self._is_cheap or self._conditions.has_fault():
             self._last_fault_at = now
         backlog = self._keys.store.backlog
-        if not self._may_write() or (backlog and not backlog.is_done(now)):
+        if not self._may_write() or (backlog and (backlog.is_paused or not backlog.is_done(now))):
             return
         hangs_if_begun_by = min(self._last_fault_at, now - self._slow_s)
         for node, lane in self._writers.items():

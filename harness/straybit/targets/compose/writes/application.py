@@ -95,6 +95,7 @@ class ApplicationWrites:
         way = Way(hops=hops.get(oldest, ()), links=links, holders=holders, files=files)
 
         backlog.queue = way.delivery.store if way.delivery else ""
+        backlog.names_files = way.names_files and not backlog.delay_s
         backlog.find_held = partial(self._find_held, way)
         if store.name not in self._ways:
             announce(_describe(store.name, way, backlog))

@@ -114,6 +114,13 @@ class Way:
         received = (hop for hop in self.hops if not hop.is_sent)
         return next((hop for hop in received if first and hop.service != first.service), None)
 
+    @property
+    def names_files(self) -> bool:
+        """Whether a write uses no store, and only creates files or renames them into place."""
+        roles = {file.role for file in self.files}
+        is_named = bool(roles) and roles <= {FileRole.FOLDER, FileRole.RENAMED}
+        return is_named and not (self.holders or self.hops)
+
     def describe(self) -> str:
         """Return a phrase that names the queue, tables and files that get an application's writes.
 
