@@ -48,3 +48,4 @@ def test_only_the_accepted_harm_is_no_failure(pytester, run_pytest):
             "The explanation and advice under test_worse apply here too.",
         ]
     )
+    result.stdout.no_re_match_line(r".*/(pluggy|_pytest)/.*\.py:\d+: ")

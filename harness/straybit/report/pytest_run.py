@@ -29,7 +29,7 @@ MAX_NAME_LENGTH = 150
 MAX_FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
-_PLUMBING = ("contextlib", "tenacity", "concurrent.futures")
+_PLUMBING = ("contextlib", "tenacity", "concurrent.futures", "_pytest", "pluggy")
 _ADVISED: pytest.StashKey[dict[str, pytest.Item]] = pytest.StashKey()
 _RUN_ID = re.compile("[0-9a-f]{16}")
 
