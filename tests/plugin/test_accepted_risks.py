@@ -48,4 +48,21 @@ def test_only_the_accepted_harm_is_no_failure(pytester, run_pytest):
             "The explanation and advice under test_worse apply here too.",
         ]
     )
+
+
+AFTER_THE_TEST = """
+from unittest.mock import Mock
+from straybit import InvalidTrial
+from straybit.chaos.trial.trials import Trials
+
+def test_gap(cluster, monkeypatch):
+    monkeypatch.setattr(Trials, "require_evidence", Mock(side_effect=InvalidTrial("a gap")))
+"""
+
+
+def test_a_verdict_after_the_test_shows_no_lines_of_pytest(pytester, run_pytest):
+    """No line of the user's test has raised it."""
+    pytester.makepyfile(AFTER_THE_TEST)
+    result = run_pytest("--straybit-backend=sim")
+    result.stdout.fnmatch_lines(["*a gap*"])
     result.stdout.no_re_match_line(r".*/(pluggy|_pytest)/.*\.py:\d+: ")
