@@ -7,11 +7,13 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.checkers.ledger import check_ledger, describe_problems
+from straybit.chaos.workload.connections.backlog import Backlog
 from straybit.chaos.workload.connections.connection import Kind
 from straybit.chaos.workload.connections.s3 import Boto3Connection
 from straybit.chaos.workload.connections.store import Store
+from straybit.chaos.workload.once.traffic import SteadyKeys
 from straybit.chaos.workload.once.workload import WriteOnce
-from straybit.chaos.workload.protocol import Audit
+from straybit.chaos.workload.protocol import Audit, Conditions
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.chaos.workload.values import body_of
 from straybit.chaos.workload.workload_set import on_each_store
@@ -69,3 +71,25 @@ def test_a_failed_write_may_be_missing_but_not_changed(is_stored):
     problems = describe_problems(check_ledger(read_back(workload)), fault_at=0)
     expected = ["a failed write is stored with another value on a"] if is_stored else []
     assert [line.partition(":")[0] for line in problems] == expected
+
+
+@pytest.mark.parametrize(("backlog", "read_at"), [(Backlog(), [0, 4]), (None, [0, 2, 4])])
+def test_a_slow_application_gets_a_rest_after_each_read(backlog, read_at):
+    """Each read takes a second. A store is read again as soon as it is free."""
+    clock, began = Mock(), []
+    clock.now.return_value = 0
+
+    def get(bucket, key):
+        began.append(clock.now())
+        clock.now.return_value += 1
+        return Reply(True, body=body_of(key))
+
+    keys = workload_on(Mock(put=lambda *_: Reply(True), get=get), "a", backlog=backlog).keys
+    keys.write("a")
+    keys.clock = clock
+    lane = Mock(start=lambda operate, _: operate())
+    traffic = SteadyKeys(keys, Mock(lane=lambda _: lane), Conditions(), lambda: False, "a")
+    for now in (0, 2, 4):
+        clock.now.return_value = now
+        traffic.tick(0)
+    assert began == read_at

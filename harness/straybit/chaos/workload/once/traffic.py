@@ -28,6 +28,11 @@ RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
 RECENT_UNDER_LOAD = 10
 """Under extra load, a read asks for this many latest regular keys, and as many of any kind."""
+REST_PER_READ = 3
+"""How many times as long as an application took to answer a read the next one waits.
+
+Reads without a pause would keep a slow application busy, and so delay its recovery.
+"""
 
 
 class SteadyKeys:
@@ -62,6 +67,7 @@ class SteadyKeys:
         self._writers = {node: pacer.lane(max_in_flight) for node in writers if node in nodes}
         self._readers = {node: pacer.lane(1) for node in keys.path.readers if node in nodes}
         self._last_fault_at = -math.inf
+        self._next_read_at = dict.fromkeys(self._readers, -math.inf)
 
         lightness = conditions.lightness if keys.path.reads_singly else 1
         self.interval_s = WRITE_INTERVAL_S * conditions.slow_motion * lightness
@@ -76,7 +82,8 @@ class SteadyKeys:
         self._begin_writes(now)
         if number % WRITES_PER_READ == 0:
             for node, lane in self._readers.items():
-                if node in keys.store.nodes:  # it may have retired
+                has_retired = node not in keys.store.nodes
+                if not has_retired and now >= self._next_read_at[node]:
                     lane.start(partial(self._read_recent, node), now)
 
     def _begin_writes(self, now: float) -> None:
@@ -103,4 +110,7 @@ class SteadyKeys:
         elif keys.store.load is not None:
             latest = [*keys.steady[-RECENT_UNDER_LOAD:], *keys.acknowledged[-RECENT_UNDER_LOAD:]]
             only = list(dict.fromkeys(latest))
-        keys.read(node, TrialStage.FAULT, only)
+        began = keys.clock.now()
+        if keys.read(node, TrialStage.FAULT, only) and keys.layout.is_application:
+            ended = keys.clock.now()
+            self._next_read_at[node] = ended + REST_PER_READ * (ended - began)
