@@ -180,8 +180,8 @@ def behind_proxies(
         running = launched.application
         _check_namespaces(running, say)
 
-        show_progress("Attaching proxies to the running containers.")
         is_sealed = copies is not None
+        show_progress(f"Attaching proxies to the {'copy' if is_sealed else 'running containers'}.")
         with nullcontext(PortRoute()) if is_sealed else _route_to(application, image, say) as route:
             setup = _Setup(
                 running,

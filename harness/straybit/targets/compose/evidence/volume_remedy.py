@@ -86,7 +86,9 @@ def _list_caveats(
         if one.existing:
             yield (
                 f"{one.name} is the volume that {one.service} has now, so no data moves. "
-                f"Remove any other entry for {one.point}."
+                f"Remove any other entry for {one.point}. `docker volume prune` still deletes it "
+                "while no container uses it, and another machine needs it without `external` "
+                "and `name`."
             )
         elif one.replaces_tmpfs:
             yield f"Remove the tmpfs of {one.service} at {one.point}."

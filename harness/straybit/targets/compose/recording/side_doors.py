@@ -27,5 +27,5 @@ def showing_addresses(services: ComposeServices, say: Say) -> Iterator[None]:
         for name, port in address_variables(model).values():
             if local_port := pages.get((owner_of(model, name), port)):
                 address = proxy.open_side_door(local_port)
-                say(f"Until init ends, the copy of {name}:{port} is at http://{address}")
+                say(f"Until the draft is written, the copy of {name}:{port} is at http://{address}")
         yield
