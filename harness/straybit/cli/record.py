@@ -216,8 +216,8 @@ def _summarize(candidate: Candidate, proof: Proof, variables: Mapping[str, str])
     if candidate.ignores_upload:
         lines.append("The uploaded file is not read back. To test it, open it while you record.")
     if unset := [one for one in candidate.secrets if one.variable not in variables]:
-        lines.append("Set this in your shell, or in the `.env` beside the compose file:")
-        lines += [f"  {secret.variable}, to {secret.origin}" for secret in unset]
+        lines.append("Set this in your shell, or in a `.env` beside the compose file (not in git):")
+        lines += [f"  {secret.variable}, to what you sent as {secret.origin}" for secret in unset]
         if len(unset) > 1:
             lines.append("If one of these is no secret, you can write it into the visit instead.")
     for line in lines:

@@ -99,7 +99,7 @@ def port(project, environment):
 
 def assert_kept(project, output):
     visit = (project.description.parent / "visit.yaml").read_text()
-    assert "VISIT_PASSWORD, to `password` in POST /login" in output
+    assert "VISIT_PASSWORD, to what you sent as `password` in POST /login" in output
     assert "p&ss" not in visit + output
     assert "  visits: [visit.yaml]\n" in project.description.read_text()
     return visit
