@@ -1,11 +1,12 @@
 """Applications that only a visit uses, each with a planted mistake and its safe twin."""
 
+import json
 import subprocess
 from pathlib import Path
 
 import notebook
 import pytest
-from small_applications import POLICY, REDIS, SERVE, STORE, failure_of, gaps_of, passes, python
+from small_applications import POLICY, REDIS, SERVE, STORE, WEB, failure_of, gaps_of, passes, python
 
 from straybit import FullDisk, Kill, Reboot, TrialFailed
 from straybit.chaos.checkers.data.catalog import record_data
@@ -269,3 +270,50 @@ def test_the_proof_is_repeated_on_the_running_copy_after_an_edit(project):
     assert "`POST /notes` in line 11 of visit.yaml got a reply without JSON with key" in visit
     assert "each write replaces the one before" in commands
     assert (rest.count("proven  "), process.returncode) == (2, 0)
+
+
+# -- pools -----------------------------------------------------------------------------------------
+
+POOLED = f"""
+import itertools, redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+def connect():
+    client = redis.Redis("db", single_connection_client=True, retry=Retry(NoBackoff(), 0))
+    client.ping()
+    return client
+pool = itertools.cycle([connect() for _ in range(12)])
+def answer(request):
+    _, action, id = (request.path + "/").split("/")[:3]
+    if action == "add":
+        return next(pool).sadd("notes", id)
+    return next(pool).smembers("notes") if action == "all" else "hello"
+{SERVE}"""
+POOLED_SERVICES = {
+    "db": REDIS | {"healthcheck": {"test": "redis-cli ping", "interval": "0.5s", "retries": 60}},
+    "web": python(
+        POOLED,
+        depends_on={"db": {"condition": "service_healthy"}},
+        healthcheck={"test": "bash -c '</dev/tcp/web/8000'", "interval": "0.5s", "retries": 60},
+    ),
+}
+POOLED_WRITES = {
+    "callers": {"web": WEB},
+    "write": "curl web:8000/add/$$ID",
+    "read": "curl web:8000/all",
+}
+
+
+@pytest.mark.parametrize("more", [{}, {"prepare": "curl -f web:8000/add/first"}])
+def test_a_pool_that_straybit_has_closed_fails_no_first_request(start, more):
+    """Its pages use no connection, and each of twelve fails once."""
+    passes(start(POOLED_SERVICES, POOLED_WRITES | more, volumes=["data"]), Kill("web"))
+
+
+def test_a_proof_closes_no_connection(project):
+    """A recording starts its copy in the same way, and a person would get those errors."""
+    project.write(POOLED_SERVICES, volumes={"data": {}})
+    project.description.parent.mkdir()
+    settings = json.dumps(POOLED_WRITES)
+    project.description.write_text(f"x-straybit-for: ../compose.yaml\nx-straybit: {settings}\n")
+    assert "proven  " in project.run("straybit prove")

@@ -71,6 +71,7 @@ class ProxiedApplication:
     excuses_failure: Callable[[], bool] = lambda: False
     tls: TlsEnding | None = None
     await_stranded_jobs: Callable[[], None] = lambda: None
+    renew_pools: Callable[[], bool] = lambda: False
 
     def may_keep_data(self) -> bool:
         """Return whether data that tests write to the stores can remain after straybit exits."""
@@ -94,6 +95,21 @@ class ProxiedApplication:
             else:
                 if self.tls is None or not self.tls.adjust():
                     return baseline
+
+    def repeat_with_new_pools(self, use_application: Callable[[], T]) -> T:
+        """Call a function that sends requests to a new copy, and return its result.
+
+        If it fails, and connections that straybit has closed may be the cause, restart the services
+        that had those, and call it once more.
+        """
+        try:
+            return use_application()
+        except FailingTestError:
+            raise  # `repeat_if_excused` has dealt with it
+        except TargetError:
+            if not self.renew_pools():
+                raise
+        return use_application()
 
     def links_inside_tls(self) -> frozenset[str]:
         """Return the links whose TLS straybit's proxies terminate, so that they see plain text."""
@@ -150,6 +166,7 @@ def behind_proxies(
     is_draft: bool = False,
     copies: CopyStarters | None = None,
     may_recreate: bool = True,
+    keeps_connections: bool = False,
 ) -> Iterator[ProxiedApplication]:
     """Route all of an application's links through straybit's proxies during the block.
 
@@ -159,7 +176,8 @@ def behind_proxies(
     `say` prints what the user must know, such as restarts. With `names_replicas`, each container of
     a service has links of its own. If attaching fails, `may_recreate` allows recreating the user's
     containers with proxies instead. `is_draft` means that the description is still being drafted,
-    and does not name the stores yet.
+    and does not name the stores yet. With `keeps_connections`, those that are open already stay
+    open, and bypass the proxies.
 
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
@@ -196,6 +214,7 @@ def behind_proxies(
                 launched.created,
                 launched.copy_volumes,
                 launched.hub,
+                keeps_connections,
             )
             with setup.attach_or_fall_back(run_test, may_recreate=may_recreate) as session:
                 yield session
@@ -248,6 +267,7 @@ class _Setup:
     created: ownership.CreatedVolumes
     copy_volumes: CopyVolumes | None
     hub: HubContainer | None
+    keeps_connections: bool
 
     def _open_disks(self, services: ComposeServices, save_points: SavePoints) -> CopyDisks | None:
         if self.copy_volumes is None:
@@ -316,7 +336,12 @@ class _Setup:
             if self.route.failure:
                 raise EngineError(f"{self.route.failure}. Try again.")
             reconnection = Reconnection(
-                services, attachment, self.guardian, run_test, was_running=self.was_running
+                services,
+                attachment,
+                self.guardian,
+                run_test,
+                was_running=self.was_running,
+                keeps_connections=self.keeps_connections,
             )
             tls = TlsEnding(services, attachment, reconnection, mode=self.tls, say=self.say)
             tls.begin()
@@ -330,6 +355,7 @@ class _Setup:
                     reconnection.excuses_failure,
                     tls,
                     await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
+                    renew_pools=reconnection.renew_pools,
                 )
             if self.route.failure or is_stopping():
                 return  # the test cannot run; the guardian restores the services without it

@@ -151,7 +151,8 @@ def start_compose(
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
                     removal.callback(_remove_keys, host, store, session)
-                variables.enter_context(prepared(session.services, description.commands["prepare"]))
+                prepare = partial(prepared, session.services, description.commands["prepare"])
+                session.repeat_with_new_pools(lambda: variables.enter_context(prepare()))
                 setup = SystemSetup(
                     has_own_function=target.traffic is not None,
                     found_as=os.path.relpath(file) if target.traffic is None else "",
@@ -160,9 +161,8 @@ def start_compose(
                     is_temporary=session.is_temporary,
                     is_only_for_disaster=is_only_for_disaster,
                 )
-                system = session.repeat_if_excused(
-                    partial(_learn, host, setup, target, application.folder, guard)
-                )
+                learn = partial(_learn, host, setup, target, application.folder, guard)
+                system = session.repeat_with_new_pools(partial(session.repeat_if_excused, learn))
             session.services.list_processes()
             session.proxies.check_outside()
             _share_seed(session.services, disks, starters, described)

@@ -67,7 +67,8 @@ class Reconnection:
     that passes, and restarts services if it must. Call `begin` after attaching, and `end` to
     detach. Methods raise BackendError and ProxyError.
 
-    If `was_running` is false, straybit has started the application and will stop it.
+    If `was_running` is false, straybit has started the application and will stop it. With
+    `keeps_connections`, `begin` leaves open those that bypass the proxy.
     """
 
     def __init__(
@@ -78,12 +79,14 @@ class Reconnection:
         run_test: RunTest,
         *,
         was_running: bool,
+        keeps_connections: bool = False,
     ) -> None:
         self._services = services
         self._attachment = attachment
         self._guardian = guardian
         self._run_test = run_test
         self._was_running = was_running
+        self._keeps_connections = keeps_connections
         self._closed: Counter[ComposeLink] = Counter()
         self._failures = 0
         self._failed_at: float | None = None
@@ -105,6 +108,8 @@ class Reconnection:
         self._servers = {one.container_id for one in sidecars if sidecars.listening(one)}
         self._services.forget_finished()
         self._services.forget_past()
+        if self._keeps_connections:
+            return
 
         self._arrange_revival(_callers(self._attachment.proxied() + self._attachment.direct()))
         # Detaching will close the connections that pass the proxy. Learn now what that does.
@@ -127,6 +132,21 @@ class Reconnection:
         self._failed_at = time.monotonic()
         self._recover(self._count_unreplaced)
         self._arrange_revival(self._fragile)
+        self._services.forget_past()
+        return True
+
+    def renew_pools(self) -> bool:
+        """Restart a copy's services whose connections straybit has closed; return whether any were.
+
+        Each closed connection in a pool may fail one request, and no probe may send enough of them.
+        """
+        callers = set(filter(self._services.may_restart, _callers(self._closed)))
+        if self._services.copy is None or not callers:
+            return False
+        self._closed = Counter()
+        reason = "a request has failed, and it may still hold connections that straybit has closed"
+        self._services.restarts.restart_services(callers, reason)
+        self._recover(self._count_unreplaced)
         self._services.forget_past()
         return True
 

@@ -31,6 +31,7 @@ def start_plain_copy(
         show_progress=say,
         is_draft=True,  # no fault follows, so it needs no private disks
         copies=copies,
+        keeps_connections=True,  # each closed one could fail a request of the user
     ) as session:
         services = session.services
         timeout_s = services.start_timeout_s
