@@ -79,7 +79,7 @@ def _hurry(unique: UniqueValues, lane: Lane, has_ended: Signal) -> None:
         backlog = unique.store.backlog
         limit = len(unique.acknowledged) + MAX_THROUGH_APPLICATION if backlog else math.inf
         while not has_ended.wait(PAUSE_S) and len(unique.acknowledged) < limit:
-            if not (backlog and backlog.excess_s(unique.clock.now())):
+            if not (backlog and (backlog.is_paused or backlog.excess_s(unique.clock.now()))):
                 unique.write(node)
 
     nodes = _list_accepting(unique)

@@ -33,7 +33,7 @@ class Backlog:
     names_files: bool = False
     """Whether each write only creates or renames files, and does so before its reply."""
     is_paused: bool = field(default=False, init=False)
-    """Whether the workload's regular writes must wait."""
+    """Whether the workload's background writes must wait."""
     _done_at: float = field(default=-math.inf, init=False)
     _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 
