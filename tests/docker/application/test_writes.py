@@ -142,7 +142,7 @@ def test_a_rename_that_only_the_next_write_syncs_loses_the_last_write(start):
     source = ONE_FILE.replace('        sync("/data")\n', "    threading.Event().wait(0.1)\n")
     services = with_files(source, syncs=True, target="/data/new")
     message = failure_of(start(services, CHECKED | PAIR, volumes=["data"], budget_s=5), Reboot())
-    assert ": 1 of " in message
+    assert "\n1 of " in message
     assert "web renames a new file to /data/notes, but does not sync the folder" in message
 
 
