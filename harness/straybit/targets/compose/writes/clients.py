@@ -11,6 +11,7 @@ from typing_extensions import override
 
 from straybit.backends import BackendError
 from straybit.targets.compose.description.visit_file import VisitFile
+from straybit.targets.compose.writes.overtaking import ReadQueue
 from straybit_faults.visit.protocol import Stop, VisitError
 from straybit_faults.visit.records import ID, NAME
 from straybit_faults.visit.templates import placeholders_in
@@ -114,6 +115,7 @@ class VisitClient(ApplicationClient):
         self.edits = file.visit.edits
         self.has_login = bool(file.visit.login)
         self._displaced: set[int] = set()
+        self._reads = ReadQueue()
 
     @property
     @override
@@ -147,7 +149,7 @@ class VisitClient(ApplicationClient):
 
     @override
     def read(self, id: str, written: Written) -> str:
-        with self._naming_lines():
+        with self._reads.turn(), self._naming_lines():
             return self._replayer.read(id, written)
 
     @override

@@ -29,6 +29,7 @@ from straybit.targets.compose.writes.clients import (
     VisitClient,
     Written,
 )
+from straybit.targets.compose.writes.overtaking import MAX_QUEUE_S
 from straybit_faults.visit.protocol import Stop
 from straybit_faults.visit.records import Visit
 from straybit_faults.visit.replies import excerpt_of
@@ -46,8 +47,6 @@ WRITING_S = 5.0
 """How long a proof keeps writing, once it has made `MIN_WRITES`."""
 WRITES_AT_ONCE = 4
 MAX_READS_AT_ONCE = 8
-MAX_QUEUE_S = 2.0
-"""How long a read may wait for the others, in an application that serves one at a time."""
 MAX_QUOTED_LENGTH = 300
 OTHER_CASE = "That has the id in another case. Put the id in a field that keeps its case."
 
