@@ -100,12 +100,10 @@ class ProxiedApplication:
         """Call a function that sends requests to a new copy, and return its result.
 
         If it fails, and connections that straybit has closed may be the cause, restart the services
-        that had those, and call it once more.
+        that had those, and call it once more. Never pass a check: that could hide its failure.
         """
         try:
             return use_application()
-        except FailingTestError:
-            raise  # `repeat_if_excused` has dealt with it
         except TargetError:
             if not self.renew_pools():
                 raise

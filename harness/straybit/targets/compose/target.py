@@ -161,8 +161,9 @@ def start_compose(
                     is_temporary=session.is_temporary,
                     is_only_for_disaster=is_only_for_disaster,
                 )
-                learn = partial(_learn, host, setup, target, application.folder, guard)
-                system = session.repeat_with_new_pools(partial(session.repeat_if_excused, learn))
+                system = session.repeat_if_excused(
+                    partial(_learn, host, setup, target, application.folder, guard)
+                )
             session.services.list_processes()
             session.proxies.check_outside()
             _share_seed(session.services, disks, starters, described)
