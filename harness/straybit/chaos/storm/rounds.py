@@ -101,7 +101,9 @@ class Rounds:
         with self._trials.system.backend.watch_host() as host:
             deadline = Deadline.under(host, clock, self._record.budget_s)
             while (round_ := self._attempt(plan, review)).number not in self._histories:
-                if not had_faults or self._has_other_cause(began, load=host.excuse):
+                if not had_faults or self._has_other_cause(
+                    began, load=host.excuse or host.overload
+                ):
                     raise InvalidTrial(
                         f"round {round_.number} could not begin: {round_.reason}",
                         retry=Retry.SLOWER if load_of(host).was_busy else Retry.NEVER,

@@ -228,10 +228,11 @@ class TestLoad:
         assert judge_recovery(TrialFindings(history)).timing is timing
         assert judge_history(history).outcome == outcome
 
-    def test_the_model_gets_slower_motion_instead_of_more_time(self):
-        """Load can break it for good."""
+    @pytest.mark.parametrize("load", [HALF_TAKEN, MachineLoad(overload="never idle")])
+    def test_the_model_gets_slower_motion_instead_of_more_time(self, load):
+        """Load can break it for good, even if its own nodes are what fills the processors."""
         history = outage_history(
-            load=HALF_TAKEN,
+            load=load,
             traits=SystemTraits(collapses_under_load=True),
             probes=[probe(60, 61, "b is down")],
         )
