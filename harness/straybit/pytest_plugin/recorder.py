@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -190,6 +191,7 @@ class SuiteRecorder:
                 self._write_replay_file()
             except OSError as error:
                 self._last_lines.insert(0, f"no file of replay commands: {error}")
+            _keep_out_of_git(self._config.rootpath / "straybit-out")
 
     def _why_stopped(self, interrupt: BaseException | None) -> str:
         """Return why a pytest run was interrupted, or failed outside its tests; or ""."""
@@ -311,6 +313,12 @@ def _choose_folder(config: pytest.Config) -> Path:
     """
     folder = report_folder(config)
     return folder / "pytest" if is_on(config, "check") else folder
+
+
+def _keep_out_of_git(folder: Path) -> None:
+    """Make git ignore a folder of reports, if there is one. They can quote the user's data."""
+    with suppress(OSError), (folder / ".gitignore").open("x") as file:
+        file.write("*\n")
 
 
 def _checksum_target(config: pytest.Config) -> int | None:
