@@ -26,6 +26,7 @@ TITLE = "Before the next `up`"
 CONSENT = "GO_AHEAD"
 """The variable that lets the commands run in spite of a warning."""
 
+_DONE = "Done. The new containers may still be starting."
 _KEEP_FOLDER = f"Keep {FOLDER} until you have seen your data."
 _AFTER_FAILURE = {
     Stage.PREPARE: f"Nothing is stopped or replaced. Rename any {FOLDER} of an earlier run.",
@@ -150,5 +151,5 @@ def write_script(unsaved: UnsavedData, fix: Fix) -> str:
         lines.append(f"skip {number} || {command.text}")
 
     has_folder = any(command.stage is Stage.RESTORE for command in commands)
-    closing = f"Done. {_KEEP_FOLDER}" if has_folder else "Done."
+    closing = f"{_DONE} {_KEEP_FOLDER}" if has_folder else _DONE
     return "\n".join([*lines, "", "trap - EXIT", f"echo {shlex.quote(closing)}", ""])
