@@ -302,18 +302,30 @@ POOLED_WRITES = {
     "write": "curl web:8000/add/$$ID",
     "read": "curl web:8000/all",
 }
+POOLED_PREPARE = {"prepare": "curl -f web:8000/add/first"}
 
 
-@pytest.mark.parametrize("more", [{}, {"prepare": "curl -f web:8000/add/first"}])
+@pytest.mark.parametrize("more", [{}, POOLED_PREPARE])
 def test_a_pool_that_straybit_has_closed_fails_no_first_request(start, more):
     """Its pages use no connection, and each of twelve fails once."""
     passes(start(POOLED_SERVICES, POOLED_WRITES | more, volumes=["data"]), Kill("web"))
 
 
-def test_a_proof_closes_no_connection(project):
-    """A recording starts its copy in the same way, and a person would get those errors."""
+def describe_pool(project, settings):
     project.write(POOLED_SERVICES, volumes={"data": {}})
     project.description.parent.mkdir()
-    settings = json.dumps(POOLED_WRITES)
-    project.description.write_text(f"x-straybit-for: ../compose.yaml\nx-straybit: {settings}\n")
+    text = f"x-straybit-for: ../compose.yaml\nx-straybit: {json.dumps(settings)}\n"
+    project.description.write_text(text)
+
+
+def test_a_proof_closes_no_connection(project):
+    """A recording starts its copy in the same way, and a person would get those errors."""
+    describe_pool(project, POOLED_WRITES)
     assert "proven  " in project.run("straybit prove")
+
+
+def test_a_closed_pool_does_not_stop_a_new_draft(project):
+    """`init` runs `prepare`, too."""
+    describe_pool(project, POOLED_WRITES | POOLED_PREPARE)
+    project.run("straybit init")
+    assert project.description.with_name("test_chaos.py").exists()

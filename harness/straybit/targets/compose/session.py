@@ -2,8 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import (
+    AbstractContextManager,
+    ExitStack,
+    closing,
+    contextmanager,
+    nullcontext,
+    suppress,
+)
 from dataclasses import dataclass
 from functools import partial
 from typing import TypeVar
@@ -27,6 +34,7 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.containers.image import proxy_image
 from straybit.targets.compose.containers.proxies import ApplicationProxies
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.copying import preparation
 from straybit.targets.compose.copying.addresses import leading_to
 from straybit.targets.compose.copying.attempts import IN_PLACE
 from straybit.targets.compose.copying.starters import CopyStarters
@@ -96,18 +104,21 @@ class ProxiedApplication:
                 if self.tls is None or not self.tls.adjust():
                     return baseline
 
-    def repeat_with_new_pools(self, use_application: Callable[[], T]) -> T:
-        """Call a function that sends requests to a new copy, and return its result.
+    @contextmanager
+    def prepared(self, commands: Mapping[str, str]) -> Iterator[None]:
+        """Run the description's `prepare` commands, and pass their output on during the block.
 
-        If it fails, and connections that straybit has closed may be the cause, restart the services
-        that had those, and call it once more. Never pass a check: that could hide its failure.
+        If they fail, and connections that straybit has closed may be the cause, restart the
+        services that had those, and run them once more. Raises TargetError and BackendError.
         """
-        try:
-            return use_application()
-        except TargetError:
-            if not self.renew_pools():
-                raise
-        return use_application()
+        with ExitStack() as variables:
+            try:
+                variables.enter_context(preparation.prepared(self.services, commands))
+            except TargetError:
+                if not self.renew_pools():
+                    raise
+                variables.enter_context(preparation.prepared(self.services, commands))
+            yield
 
     def links_inside_tls(self) -> frozenset[str]:
         """Return the links whose TLS straybit's proxies terminate, so that they see plain text."""

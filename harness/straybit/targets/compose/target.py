@@ -29,7 +29,6 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.copying import reach
 from straybit.targets.compose.copying.guard.guard import OriginalGuard
 from straybit.targets.compose.copying.guard.traffic import advising, guarded
-from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import without_services
 from straybit.targets.compose.description.description import Description
@@ -151,8 +150,7 @@ def start_compose(
                 try_description(host, skips_blanks=skips_blanks)
                 for store in host.driven:
                     removal.callback(_remove_keys, host, store, session)
-                prepare = partial(prepared, session.services, description.commands["prepare"])
-                session.repeat_with_new_pools(lambda: variables.enter_context(prepare()))
+                variables.enter_context(session.prepared(description.commands["prepare"]))
                 setup = SystemSetup(
                     has_own_function=target.traffic is not None,
                     found_as=os.path.relpath(file) if target.traffic is None else "",

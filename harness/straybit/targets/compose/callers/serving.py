@@ -26,7 +26,7 @@ def await_pages(services: ComposeServices, timeout_s: float) -> tuple[str, ...]:
     A service may listen long before its database is ready.
     """
     find_failures = partial(_find_failures, services, PageClient(services))
-    with waiting_for("the pages to answer", timeout_s):
+    with waiting_for("the pages to answer", timeout_s or None):
         return await_no_problems(find_failures, LIVE, timeout_s, every_s=POLL_S)
 
 

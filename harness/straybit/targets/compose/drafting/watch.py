@@ -20,7 +20,6 @@ from straybit.targets.compose.callers.watch import PERIOD_S
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.containers.programs import await_first_start
-from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.reach import require_copy
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.blanks import BLANK_KEYS
@@ -162,6 +161,7 @@ class _Watch:
         *,
         is_described: bool,
     ) -> None:
+        self._session = session
         self._services = services = session.services
         self._host = host
         self._description = description
@@ -185,9 +185,8 @@ class _Watch:
         self._drafts_callers = not (description.callers or is_described)
 
     def run(self) -> SeenApplication:
-        services = self._services
         start_s = self._await_start()
-        with closing(self._drivers), prepared(services, self._description.commands["prepare"]):
+        with closing(self._drivers), self._session.prepared(self._description.commands["prepare"]):
             return replace(self._look(), start_s=start_s)
 
     def _await_start(self) -> float:

@@ -9,7 +9,6 @@ from straybit.targets.compose.callers.ports import await_servers
 from straybit.targets.compose.callers.serving import await_pages
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.copying.preparation import prepared
 from straybit.targets.compose.copying.starters import CopyStarters
 from straybit.targets.compose.description.description import Description
 from straybit.targets.compose.session import Say, behind_proxies
@@ -39,5 +38,5 @@ def start_plain_copy(
             say(f"After {timeout_s:g} s, {name} does not listen yet in the copy.")
         if failures := await_pages(services, timeout_s):
             say(f"After {timeout_s:g} s, the copy is not ready: {failures[0]}.")
-        with prepared(services, description.commands["prepare"]):
+        with session.prepared(description.commands["prepare"]):
             yield services
