@@ -100,12 +100,13 @@ def test_only_the_last_attempt_of_a_repeated_test_is_reported(pytester, run_pyte
     assert load_result(pytester.path / "straybit-out" / "pytest").verdict is Verdict.MET
 
 
-def test_git_ignores_the_reports(pytester, run_pytest):
+@pytest.mark.parametrize("report", ["straybit-out/pytest", "ci/straybit-out/chaos"])
+def test_git_ignores_the_reports(pytester, run_pytest, report):
     """They can quote the user's data, and their folder is in one that the user commits."""
     pytester.makepyfile("def test_it(cluster): assert cluster.slow_motion >= 1")
     subprocess.run(["git", "init", "--quiet"], check=True)
-    assert run_pytest(SIM).ret == 0
-    assert (pytester.path / "straybit-out/pytest/report.html").exists()
-    status = subprocess.check_output(["git", "status", "--short"], text=True)
+    assert run_pytest(SIM, f"--straybit-report={report}").ret == 0
+    assert (pytester.path / report / "report.html").exists()
+    status = subprocess.check_output(["git", "status", "--short", "-uall"], text=True)
     assert "test_git_ignores_the_reports.py" in status
     assert "straybit-out" not in status

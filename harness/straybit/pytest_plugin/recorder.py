@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from straybit.apps.scan.pytest.options import SEED, is_on, report_folder, setting
+from straybit.apps.scan.pytest.options import OUTPUT_FOLDER, SEED, is_on, report_folder, setting
 from straybit.backends.threads import DeferredSignals
 from straybit.disk import DiskFull, replace_file
 from straybit.journal.fixes import TriedFix
@@ -191,7 +191,7 @@ class SuiteRecorder:
                 self._write_replay_file()
             except OSError as error:
                 self._last_lines.insert(0, f"no file of replay commands: {error}")
-            _keep_out_of_git(self._config.rootpath / "straybit-out")
+            _keep_out_of_git(self._config)
 
     def _why_stopped(self, interrupt: BaseException | None) -> str:
         """Return why a pytest run was interrupted, or failed outside its tests; or ""."""
@@ -315,10 +315,15 @@ def _choose_folder(config: pytest.Config) -> Path:
     return folder / "pytest" if is_on(config, "check") else folder
 
 
-def _keep_out_of_git(folder: Path) -> None:
-    """Make git ignore a folder of reports, if there is one. They can quote the user's data."""
-    with suppress(OSError), (folder / ".gitignore").open("x") as file:
-        file.write("*\n")
+def _keep_out_of_git(config: pytest.Config) -> None:
+    """Make git ignore the folders `straybit-out` of a run, whose reports can quote the user's data.
+
+    A folder with another name may also have files of the user.
+    """
+    for folder in (config.rootpath / OUTPUT_FOLDER, *report_folder(config).parents):
+        if folder.name == OUTPUT_FOLDER:
+            with suppress(OSError), (folder / ".gitignore").open("x") as file:
+                file.write("*\n")
 
 
 def _checksum_target(config: pytest.Config) -> int | None:

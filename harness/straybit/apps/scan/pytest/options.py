@@ -15,6 +15,7 @@ import pytest
 
 SEED: pytest.StashKey[int] = pytest.StashKey()
 """The key under which the plugin stores the seed."""
+OUTPUT_FOLDER = "straybit-out"
 
 CHECK_OPTIONS = (
     ("flips", "500", "Maximum number of bits to flip."),
@@ -141,4 +142,4 @@ def report_folder(config: pytest.Config) -> Path:
     """
     if folder := setting(config, "report"):
         return config.rootpath / folder
-    return config.rootpath / "straybit-out" / ("check" if is_on(config, "check") else "pytest")
+    return config.rootpath / OUTPUT_FOLDER / ("check" if is_on(config, "check") else "pytest")
