@@ -3,10 +3,11 @@ version: "1.39"
 front: mediawiki
 ready: ": </dev/tcp/database/3306"
 install:
+  # The installer leaves a job. A login that overlaps it gets an error of the database.
   mediawiki: >-
     MW_CONFIG_FILE=/tmp/none.php php maintenance/install.php --confpath /tmp --dbserver database
     --dbname wiki --dbuser wiki --dbpass only-for-this-test --pass correct-horse Handbook Tester &&
-    rm /tmp/LocalSettings.php
+    rm /tmp/LocalSettings.php && php maintenance/runJobs.php
 commands:
   prepare: |
     api() { curl -b cookies -c cookies 'localhost/api.php?format=json' "$$@"; }
