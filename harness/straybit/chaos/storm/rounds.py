@@ -101,9 +101,8 @@ class Rounds:
         with self._trials.system.backend.watch_host() as host:
             deadline = Deadline.under(host, clock, self._record.budget_s)
             while (round_ := self._attempt(plan, review)).number not in self._histories:
-                if not had_faults or self._has_other_cause(
-                    began, load=host.excuse or host.overload
-                ):
+                load = host.excuse or host.overload
+                if not had_faults or self._has_other_cause(began, load=load):
                     raise InvalidTrial(
                         f"round {round_.number} could not begin: {round_.reason}",
                         retry=Retry.SLOWER if load_of(host).was_busy else Retry.NEVER,

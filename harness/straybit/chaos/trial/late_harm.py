@@ -98,7 +98,7 @@ class LateHarmWatch:
             new_deadline = partial(Deadline.under, host, subject.clock, timeout_s)
             with waiting_for("proof that the services still work", timeout_s):
                 problems = _await_working(observer, new_deadline, give_up=new_exits)
-        if problems and (host.excuse or host.overload) and subject.traits.collapses_under_load:
+        if problems and host.excuse and subject.traits.collapses_under_load:
             return None
 
         if any(exit.host for exit in new_exits()):
