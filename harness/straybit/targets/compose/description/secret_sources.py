@@ -13,6 +13,7 @@ from ruamel.yaml import YAML
 from ruamel.yaml.error import YAMLError
 
 from straybit.quoting import gate
+from straybit.quoting.dollars import escape_dollars
 from straybit.quoting.private_values import ReadableNames, database_in, is_plain_path
 from straybit.targets.compose.description.env_files import read_env_files
 from straybit.targets.compose.description.files import (
@@ -86,8 +87,14 @@ def _leave_out_written(variables: Variables, files: Sequence[Path]) -> Variables
     return [
         (name, value)
         for name, value in set(variables)
-        if name and not any(name in line and value in line for line in lines)
+        if name and not _is_written(name, value, lines)
     ]
+
+
+def _is_written(name: str, value: str, lines: Iterable[str]) -> bool:
+    """Return whether a line of a compose file sets a variable to this value."""
+    escaped = escape_dollars(value)
+    return any(name in line and (value in line or escaped in line) for line in lines)
 
 
 def read_included_env_files(files: Sequence[Path]) -> Variables:

@@ -64,3 +64,9 @@ def test_secrets_come_from_files_and_variables(learn, tmp_path, monkeypatch):
     secrets |= {"fruit": {"environment": "FRUIT"}, "other": {"external": True}}
     learn({"POSTGRES_DB_FILE": "/run/secrets/name"}, secrets=secrets)
     assert gate.mask("quince young-pear-tree plum_live") == "*** *** plum_live"
+
+
+def test_a_written_dollar_sign_is_no_secret(learn):
+    """The compose file has two for it. Advice must be able to name such a folder."""
+    learn({"FOLDER": "/srv/it's $HOME"}, written="FOLDER: /srv/it's $$HOME")
+    assert gate.mask("/srv/it's $HOME") == "/srv/it's $HOME"
