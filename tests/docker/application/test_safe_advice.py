@@ -42,7 +42,7 @@ def list_files(project):
 
 
 def test_the_advice_of_init_keeps_all_data_with_its_owners(application):
-    """The workers only get a `restart` policy, and nothing shows that their files are data."""
+    """The workers only get a `restart` policy: in one volume, their files would collide."""
     project = application
     for service in WITH_NOTES:
         assert add_note(project, service) == 1

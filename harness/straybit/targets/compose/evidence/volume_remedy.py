@@ -6,8 +6,9 @@ Files that are in no volume are moved by the steps of `saving_steps.py`.
 
 from __future__ import annotations
 
+import json
 import re
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from straybit.causes.changes import CarryFolder, HostName, NamedVolume, free_name, list_additions
 from straybit.causes.records import Remedy
@@ -38,13 +39,18 @@ def suggest_volumes(
     volumes = _plan([one for one in folders if one.path != ROOT], original)
     host_names = [_keep_host_name(service, original) for service in hosts]
     changes: list[NamedVolume | HostName] = [*volumes, *host_names]
+    services = dict.fromkeys(change.service for change in changes)
+    replicated = [service for service in services if len(original.containers_of(service)) > 1]
     lines = []
-    if changes:
+    if additions := [change for change in changes if change.service not in replicated]:
         lines.append("add these lines to the compose file:")
-        lines += (f"    {line}" for line in list_additions(changes))
-    for service in dict.fromkeys(change.service for change in changes):
+        lines += (f"    {line}" for line in list_additions(additions))
+        lines += _list_caveats(one for one in volumes if one.service not in replicated)
+    for service in replicated:
         own = [one for one in volumes if one.service == service]
-        lines += _list_caveats(own, original.containers_of(service), is_host=service in hosts)
+        verb = "Give" if lines else "give"
+        lines.append(f"{verb} {_describe_split(service, own)}")
+        lines += _list_kept(original.containers_of(service), own, is_host=service in hosts)
     for service in dict.fromkeys(one.service for one in folders if one.path == ROOT):
         lines.append(_explain_root(service, original))
     steps = tuple(CarryFolder(service, path) for service, path in folders)
@@ -76,12 +82,7 @@ def _plan(folders: Sequence[ServiceFolder], original: OriginalData) -> list[Name
     return list(volumes.values())
 
 
-def _list_caveats(
-    volumes: Sequence[NamedVolume], replicas: Sequence[OriginalContainer], *, is_host: bool
-) -> Iterator[str]:
-    if not replicas:
-        return
-    first, *others = replicas
+def _list_caveats(volumes: Iterable[NamedVolume]) -> Iterator[str]:
     for one in volumes:
         if one.existing:
             yield (
@@ -92,17 +93,32 @@ def _list_caveats(
             )
         elif one.replaces_tmpfs:
             yield f"Remove the tmpfs of {one.service} at {one.point}."
-    if others:
-        yield (
-            f"The replicas of {first.service} would share these. Unless they only hold files with "
-            "unique names, give each replica a service and volumes of its own, and its present "
-            "name as `container_name`."
-        )
-    for other in others:
+
+
+def _describe_split(service: str, volumes: Sequence[NamedVolume]) -> str:
+    """Return what each replica of a service needs, in words that follow "give".
+
+    There are no lines to copy: in one volume, replicas would overwrite each other's files.
+    """
+    words = f"each replica of {service} its own service, with its present name as `container_name`"
+    if not volumes:
+        return f"{words}."
+    points = ", ".join(one.point for one in volumes)
+    return (
+        f"{words}, and its own volume for {points}. "
+        "They may only share a volume if all their files have unique names."
+    )
+
+
+def _list_kept(
+    replicas: Sequence[OriginalContainer], volumes: Sequence[NamedVolume], *, is_host: bool
+) -> Iterator[str]:
+    """Yield the present host names and anonymous volumes that the replicas of a service need."""
+    for replica in replicas:
         if is_host:
-            yield f"The host name of {other.name} is {other.host_name}."
-        for point in (one.point for one in volumes if one.point in other.anonymous):
-            yield f"{other.name} needs its own volume for {point}: {other.anonymous[point]}."
+            yield f"{replica.name} needs `hostname: {json.dumps(replica.host_name)}`."
+        for point in (one.point for one in volumes if one.point in replica.anonymous):
+            yield f"{replica.name} needs its own volume for {point}: {replica.anonymous[point]}."
 
 
 def _explain_root(service: str, original: OriginalData) -> str:

@@ -63,11 +63,13 @@ def test_a_volume_takes_the_place_of_a_tmpfs():
 
 
 def test_the_volume_of_each_replica_is_named():
-    """The lines only keep that of the first."""
+    """No lines are offered, since in a shared volume one would overwrite the other's files."""
     first = container(mounts=["/data"], anonymous={"/data": ANONYMOUS})
     second = container("shop-db-2", mounts=["/data"], anonymous={"/data": OTHER})
     text = remedy(["/data"], first, second)
-    assert "give each replica a service and volumes of its own" in text
+    assert text.startswith("give each replica of db its own service")
+    assert additions(text) is None
+    assert f"shop-db-1 needs its own volume for /data: {ANONYMOUS}." in text
     assert f"shop-db-2 needs its own volume for /data: {OTHER}." in text
 
 
