@@ -134,7 +134,7 @@ def excuse_absence(history: TrialHistory, waited_s: float, *, since: float, limi
     if history.load.crowding:
         return history.load.crowding
     if history.traits.collapses_under_load:
-        return history.load.excuse or history.load.overload
+        return history.load.excuse
     is_early = time_left_s(history.load, limit_s, since=since, at=since + waited_s) > 0
     return history.load.excuse if is_early else ""
 

@@ -118,6 +118,8 @@ def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     if not findings.stays_broken or not bounds.problems or is_proven:
         return ""
     excuse = excuse_absence(history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s)
+    if history.traits.collapses_under_load:  # even under the load of its own nodes
+        excuse = excuse or history.load.overload
     return excuse or excuse_slowness(findings, limit_s)
 
 
