@@ -42,15 +42,22 @@ class Patch:
     diff: bytes = field(repr=False)
     written: tuple[Change, ...]
     refused: tuple[Refusal, ...]
+    replicated: Collection[str] = ()
+    """The services that have several containers."""
 
     def describe_refused(self) -> Iterator[str]:
         """Yield lines that list the compose changes that the user must make by hand, and why.
 
         These are the changes that straybit could not put into its patch.
+        A change that replicas would share gets no lines to copy, since it could lose their data.
         """
-        for reason in dict.fromkeys(refusal.reason for refusal in self.refused):
+        shared = [one for one in self.refused if _is_shared(one.change, self.replicated)]
+        for service in dict.fromkeys(one.change.service for one in shared):
+            yield f"Not in the patch: each replica of {service} needs a service of its own."
+        by_hand = [one for one in self.refused if one not in shared]
+        for reason in dict.fromkeys(refusal.reason for refusal in by_hand):
             yield f"Not in the patch, because {reason}:"
-            changes = [refusal.change for refusal in self.refused if refusal.reason == reason]
+            changes = [refusal.change for refusal in by_hand if refusal.reason == reason]
             yield from (f"    {line}" for line in list_additions(changes))
 
 
@@ -71,7 +78,7 @@ def patch_files(
         stack = Stack({name: _read(name, content) for name, content in files.items()})
     except PatchError as error:
         refusals = tuple(Refusal(change, str(error)) for change in changes)
-        return Patch(files={}, diff=b"", written=(), refused=refusals)
+        return Patch(files={}, diff=b"", written=(), refused=refusals, replicated=replicated)
 
     written: list[Change] = []
     refused: list[Refusal] = []
@@ -86,7 +93,18 @@ def patch_files(
     contents = {name: _encode(stack.documents[name], old) for name, old in files.items()}
     changed = {name: new for name, new in contents.items() if new != files[name]}
     diff = b"".join(line for name in changed for line in _diff(name, files[name], changed[name]))
-    return Patch(files=changed, diff=diff, written=tuple(written), refused=tuple(refused))
+    return Patch(
+        files=changed,
+        diff=diff,
+        written=tuple(written),
+        refused=tuple(refused),
+        replicated=replicated,
+    )
+
+
+def _is_shared(change: Change, replicated: Collection[str]) -> bool:
+    """Return whether a change would give all replicas of a service one volume or host name."""
+    return isinstance(change, NamedVolume | HostName) and change.service in replicated
 
 
 def _check(change: Change, replicated: Collection[str], refused: Sequence[Refusal]) -> None:
@@ -96,7 +114,7 @@ def _check(change: Change, replicated: Collection[str], refused: Sequence[Refusa
     """
     if MASK.encode() in msgspec.json.encode(change):
         raise PatchError("a part of it is masked as a secret")
-    if isinstance(change, NamedVolume | HostName) and change.service in replicated:
+    if _is_shared(change, replicated):
         raise PatchError(f"the replicas of {change.service} would share it")
     for earlier, _ in refused:
         # A new container without it would not find its data.

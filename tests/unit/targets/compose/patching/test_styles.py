@@ -351,6 +351,9 @@ def test_a_refusal_leaves_the_other_changes_in_the_patch():
     patch = patch_files(files, [VOLUME, RESTART], replicated=["web"])
     assert patch.files == {"compose.yaml": b"services: {web: {image: a, restart: unless-stopped}}"}
     assert [refusal.change for refusal in patch.refused] == [VOLUME]
+    assert list(patch.describe_refused()) == [
+        "Not in the patch: each replica of web needs a service of its own."
+    ]
 
 
 def test_a_service_that_cannot_keep_its_host_name_gets_no_change():
