@@ -36,3 +36,8 @@ def add_note(project, service):
     """Return how many notes there are after one more, which the server's own user writes."""
     command = f"docker compose exec -T -u 33:34 {service} python -c {shlex.quote(ADD_NOTE)}"
     return int(project.run(command))
+
+
+def add_note_in(project, container):
+    """Like `add_note`, in one replica."""
+    return int(project.run(f"docker exec -u 33:34 {container} python -c {shlex.quote(ADD_NOTE)}"))

@@ -2,7 +2,7 @@
 
 import pytest
 from following_advice import add_lines, run_steps
-from sqlite_notes import add_note, notes
+from sqlite_notes import add_note, add_note_in, notes
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -71,3 +71,26 @@ def test_the_advice_of_init_keeps_all_data_with_its_owners(application):
     run_steps(project, output, exit_codes=[1])
     assert {file: file.read_bytes() for file in saved} == saved
     assert add_note(project, "web") == 3
+
+
+def test_replicas_that_become_services_keep_their_own_data(project):
+    """Both have a file of the same name, with other notes in it."""
+    web = notes("/srv/data")
+    project.write({"web": web | {"scale": 2}})
+    project.run("docker compose up --wait")
+    first, second = (f"{project.name}-web-{number}" for number in (1, 2))
+    assert [add_note_in(project, name) for name in (first, second, second)] == [1, 1, 2]
+
+    output = project.init()
+    assert "give each replica of web its own service" in output
+    alias = {"networks": {"default": {"aliases": ["web"]}}}
+    services = {
+        "web": web | {"container_name": first, "volumes": ["first:/srv/data"]},
+        "other": web | {"container_name": second, "volumes": ["second:/srv/data"], **alias},
+    }
+    project.write(services, volumes={"first": {}, "second": {}})
+    run_steps(project, output)
+
+    project.run("docker compose down")
+    project.run("docker compose up --wait")
+    assert [add_note(project, service) for service in services] == [2, 3]

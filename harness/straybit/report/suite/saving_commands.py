@@ -61,7 +61,7 @@ def list_commands(unsaved: UnsavedData, fix: Fix) -> list[Command]:
     start = [move.up_alone(running, "-d", "--no-recreate")] if running else []
     return move.arrange(
         prepare=[command for request in requests for command in _send(request, unsaved)],
-        replace=move.up_alone(services, "--no-start"),
+        replace=[move.up_alone(services, "--no-start")],
         start=start,
     )
 
@@ -75,7 +75,11 @@ def list_update_commands(unsaved: UnsavedData) -> list[Command]:
     start = [move.compose("up", "-d")]
     if left_down := [name for name in unsaved.with_profile if name in services]:
         start.append(move.compose("up", "-d", *left_down))
-    return move.arrange(prepare=[], replace=move.compose("create", *services), start=start)
+    replace = [move.compose("create", *services)]
+    if any(len(unsaved.containers_of(name)) > 1 for name in services):
+        # A replica may have become a service, which can only take its name once that is free.
+        replace.append(move.compose("create"))
+    return move.arrange(prepare=[], replace=replace, start=start)
 
 
 def find_replaced(unsaved: UnsavedData, fix: Fix) -> list[str]:
@@ -137,12 +141,12 @@ class _Move:
         scales = (f"--scale={name}={count}" for name, count in counts.items() if count > 1)
         return self.compose("up", *options, "--no-deps", *scales, *services)
 
-    def arrange(self, *, prepare: list[str], replace: str, start: list[str]) -> list[Command]:
+    def arrange(self, *, prepare: list[str], replace: list[str], start: list[str]) -> list[Command]:
         """Return all commands in their order."""
         stages = {
             Stage.PREPARE: [*_MAKE_FOLDER, *prepare] if self.paths else prepare,
             Stage.SAVE: list(self._save()),
-            Stage.REPLACE: [replace],
+            Stage.REPLACE: replace,
             Stage.RESTORE: [self._put_back(one) for one in self.paths],
             Stage.START: [*start, *self._put_back_late()],
         }

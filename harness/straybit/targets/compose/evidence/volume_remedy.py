@@ -100,12 +100,15 @@ def _describe_split(service: str, volumes: Sequence[NamedVolume]) -> str:
 
     There are no lines to copy: in one volume, replicas would overwrite each other's files.
     """
-    words = f"each replica of {service} its own service, with its present name as `container_name`"
+    words = (
+        f"each replica of {service} its own service, with its present name as `container_name`. "
+        f"The first stays {service}, and the others need the network alias {service}."
+    )
     if not volumes:
-        return f"{words}."
+        return words
     points = ", ".join(one.point for one in volumes)
     return (
-        f"{words}, and its own volume for {points}. "
+        f"{words} Each needs its own volume for {points}. "
         "They may only share a volume if all their files have unique names."
     )
 
