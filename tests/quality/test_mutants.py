@@ -87,8 +87,8 @@ def test_a_pattern_that_matches_nothing_is_an_error():
     moved = msgspec.structs.replace(STRAYBIT, decides=(*STRAYBIT.decides, "harness/gone.py"))
     with pytest.raises(ValueError, match="no module matches harness/gone.py"):
         moved.modules()
-    with pytest.raises(ValueError, match="matches gone"):
-        STRAYBIT.defects("gone")
+    with pytest.raises(ValueError, match="matches harness/gone.py"):
+        STRAYBIT.defects("harness/gone.py")
 
 
 def test_a_defect_is_listed_as_it_is_printed():
