@@ -45,6 +45,21 @@ def test_a_trial_that_was_never_recorded_leaves_no_verdict(verdict):
     assert verdict(forgets) == (Verdict.NO_VERDICT, (why,), [])
 
 
+def test_a_scenario_that_raises_leaves_no_trial_running(verdict):
+    """Its workload would load the machine during the next run. `play` finds any toxic left."""
+    trials = []
+
+    def raises(run):
+        trials.append(run.trial("t1", FLIP, drive=True))
+        trials[0].begin()
+        raise LookupError("a mistake")
+
+    result, reasons, _ = verdict(raises)
+    assert result is Verdict.NO_VERDICT
+    assert "LookupError: a mistake" in reasons[0]
+    assert trials[0].released_at is not None
+
+
 @pytest.mark.slow
 def test_a_trial_that_spreads_fails_a_run_that_says_nothing_of_it(verdict):
     """If every server accepts the damage,

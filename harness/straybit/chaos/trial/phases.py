@@ -217,11 +217,15 @@ class Phases:
         try:
             yield
         except BaseException:
-            with suppress(ProxyError):  # the proxy may be what failed
-                self.revert()
+            self.abandon()
             raise
         finally:
             self._cleanup.close()
+
+    def abandon(self) -> None:
+        """End a trial without a verdict: remove its faults, and stop its workload and threads."""
+        with self._cleanup, suppress(ProxyError):  # the proxy may be what failed
+            self.revert()
 
     def doubt(self, why: str, *, host: bool = False) -> None:
         """Record a reason why the trial gets no verdict, whatever it has observed.
@@ -257,8 +261,7 @@ class Phases:
                 self._require_steady()
             self._driver.start()
         except BaseException:
-            with self._cleanup, suppress(ProxyError):
-                self.revert()
+            self.abandon()
             raise
 
     @waiting_for("the fault to be prepared")

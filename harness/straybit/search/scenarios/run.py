@@ -283,7 +283,10 @@ class Run:
         return True, began
 
     def close(self) -> None:
-        """Close all clients."""
+        """Abandon any trial that is still running, and close all clients."""
+        for trial in self._trials:
+            if trial.begun and trial.released_at is None:
+                trial.abandon()
         for client in self._clients.values():
             client.close()
 

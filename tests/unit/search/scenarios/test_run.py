@@ -183,9 +183,11 @@ def test_a_trial_has_the_runs_budgets_and_clock(run, monkeypatch):
 
     It raises nothing, since the run's expectations judge it.
     """
-    monkeypatch.setattr(
-        run_module, "Trial", lambda cluster, *flips, **how: SimpleNamespace(begun=False, **how)
-    )
+
+    def make_trial(cluster, *flips, **how):
+        return SimpleNamespace(begun=False, released_at=0.0, **how)
+
+    monkeypatch.setattr(run_module, "Trial", make_trial)
     trial = run.trial("t1", "flip", title="mine", drive=True)
     assert (trial.budgets, trial.start, trial.raises) == (run.budgets, run.started, False)
     assert (trial.title, trial.drive, trial.replay) == ("mine", True, run.replay)
